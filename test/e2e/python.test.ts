@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { CLI, type DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { PYTHON, pathWithProgram } from '../../bootstrap/python/environment.ts'
 import { writeWheel } from '../../bootstrap/release/wheel.ts'
 import { PATIENT } from './support/conditions.ts'
@@ -54,7 +54,7 @@ describe.runIf(hasPython)('the Python package', () => {
     const packages = async (of: string): Promise<string> =>
       (await run(of, ['-c', 'import sysconfig; print(sysconfig.get_path("purelib"))'])).stdout.trim()
     await writeFile(join(await packages(python), 'others.pth'), await packages(PYTHON))
-    const PATH = await pathWithProgram(join(folder, 'bin'), join(ROOT, 'src/cli/main.ts'))
+    const PATH = await pathWithProgram(join(folder, 'bin'), CLI)
     env = { ...process.env, PATH, POPULI_DATA_DIR: mesh.get('desk').dataDir }
   })
 
@@ -87,6 +87,8 @@ print(m.version("populi"), m.requires("populi"), (r.files("populi") / "py.typed"
     ['strangers', 'a connection without the key feeds no pickle and blocks nobody'],
     ['habits', 'an initializer, multiprocessing in a call and a reused argument work as people expect'],
     ['broken_link', 'a call runs once, and its result arrives over a new connection'],
+    ['memory', 'queued calls share one copy of an array, and wait when they have too many'],
+    ['cells', 'a dropped pool and an interrupted map free their machine, and a wait names its cause'],
     ['commands', 'a submitted task has logs, a wait with a timeout, and a cancel'],
   ])('2 real nodes, %s: %s', async (scene) => {
     const { err, ...rest } = await ran([SCENES, scene])
@@ -145,14 +147,13 @@ def train():
     expect(code, err).toBe(0)
   })
 
-  it('2 real nodes: the call on a machine that is lost fails, and the files of earlier calls are named', async () => {
+  it('2 real nodes: the call on a machine that is lost fails, and the files of earlier calls are here', async () => {
     const caller = start([SCENES, 'lost_machine'])
     const ended = Promise.all([text(caller.stderr), once(caller, 'exit')])
     await once(caller.stdout, 'data')
     await mesh.get('attic').end('SIGKILL')
     const [err, [code]] = await ended
     expect(code, err).toBe(0)
-    expect(err).toMatch(/may still be on attic; when it is back, `populi files \d+`/)
   })
 
   it('says what to do without a running node', async () => {

@@ -1,11 +1,13 @@
 """Runs Python functions and commands on the machines of a Populi Mesh."""
 
-from ._executor import Executor, Future
+from ._executor import Executor
 from ._node import Error
+from ._pool import BrokenPool, Future
 from ._process import RemoteError, WorkerLost
 from ._task import Status, Task, submit, task
 
 __all__ = [
+    "BrokenPool",
     "Error",
     "Executor",
     "Future",
@@ -18,5 +20,5 @@ __all__ = [
 ]
 
 # Tracebacks then show the names under which a program can catch them.
-for _kind in (Error, RemoteError, WorkerLost):
+for _kind in (BrokenPool, Error, RemoteError, WorkerLost):
     _kind.__module__ = __name__

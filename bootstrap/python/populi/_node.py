@@ -10,8 +10,10 @@ import shutil
 import socket
 import struct
 import subprocess
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+import sys
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any, TypeVar
 
 Json = dict[str, Any]
 Value = str | int | float | os.PathLike[str]
@@ -20,6 +22,12 @@ Env = Mapping[str, Value | None]
 
 EVENT, STDOUT, STDERR, _ERROR = 1, 2, 3, 4
 _FRAME_HEADER = struct.Struct(">BI")
+_T = TypeVar("_T")
+
+NODE_AWAY = ("node.not_running", "node.stopping")
+# How long a node that has stopped is waited for.
+RESTART_SECONDS_MAX: float = 120
+RETRY_SECONDS = 0.5
 
 
 class Error(Exception):
@@ -29,6 +37,18 @@ class Error(Exception):
         super().__init__(message)
         self.code = code
         """The node's code for it, as in the reference of errors, if it has one."""
+
+
+def say(text: str) -> None:
+    write(STDERR, f"populi: {text}\n")
+
+
+def write(kind: int, text: str) -> None:
+    # Output that nobody can take must not end the calls.
+    with contextlib.suppress(OSError, ValueError, AttributeError):
+        stream = sys.stdout if kind == STDOUT else sys.stderr
+        stream.write(text)
+        stream.flush()
 
 
 def parse(text: str | bytes) -> Json:
@@ -152,7 +172,10 @@ class Answer:
                 yield kind, payload
 
     def event(self) -> Json:
-        return parse(next(self.frames())[1])
+        with self._coded():
+            for _, payload in self.frames():
+                return parse(payload)
+            raise ConnectionResetError
 
     def hang_up(self) -> None:
         hang_up(self._socket)
@@ -166,6 +189,28 @@ class Answer:
 class Node:
     def __init__(self, path: str) -> None:
         self._path = path
+        self._is_away = False
+
+    def across_restart(self, ask: Callable[[], _T], is_over: Callable[[], bool] = bool) -> _T:
+        """Asks again when the node is back, unless `is_over` by then."""
+        deadline = None
+        while True:
+            began = time.monotonic()
+            try:
+                answer = ask()
+                self._is_away = False
+                return answer
+            except Error as error:
+                now = time.monotonic()
+                # A call that has lasted shows that the node was back.
+                if deadline is None or now - began > 10 * RETRY_SECONDS:
+                    deadline = now + RESTART_SECONDS_MAX
+                if error.code not in NODE_AWAY or now > deadline or is_over():
+                    raise
+            if not self._is_away:
+                self._is_away = True
+                say("the node of this machine has stopped; waiting for `populi up`")
+            time.sleep(RETRY_SECONDS)
 
     def open(
         self, route: str, body: Json | bytes | None = None, timeout: float | None = None

@@ -5,22 +5,39 @@ from __future__ import annotations
 import codecs
 import contextlib
 import hmac
+import itertools
 import json
 import os
 import re
 import secrets
 import socket
-import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Sequence
-from importlib.machinery import PathFinder
-from pathlib import Path
+from collections.abc import Callable
+from concurrent.futures.process import BrokenProcessPool
 from typing import Any
 
 from . import _worker
-from ._node import EVENT, STDERR, STDOUT, Answer, Error, Json, Node, hang_up, parse
+from ._encoder import Encoder
+from ._freezer import Call
+from ._node import (
+    EVENT,
+    NODE_AWAY,
+    RETRY_SECONDS,
+    STDERR,
+    STDOUT,
+    Answer,
+    Error,
+    Json,
+    Node,
+    hang_up,
+    parse,
+    say,
+    write,
+)
+from ._script import Parts, Unpickler
+from ._start import MARKER, VERSION
 from ._task import status_of
 
 # How long the error of a lost process waits for its cause, such as the signal that ended it.
@@ -29,30 +46,19 @@ _CAUSE_SECONDS_MAX = 5
 _CONNECT_SECONDS_MAX = 60
 # How long a cancel is waited for: a call has 30 s after SIGINT. The node goes on afterwards.
 _CANCEL_SECONDS_MAX = 40
-_RECONNECT_PAUSE_SECONDS = 0.5
 # How long a call waits for a machine to which its task is bound. The node would wait for ever.
 _AWAY_SECONDS_MAX = 120
 
-_VERSION = "{}.{}".format(*sys.version_info)
-_MARKER = "populi-python:"
-_GREETING = re.compile(rf"{_MARKER} (port|version) (\S+)\n".encode())
+_GREETING = re.compile(rf"{MARKER} (port|version) (\S+)\n".encode())
 # Output before the greeting that is held back, because the greeting may begin in it.
 _GREETING_BYTES_MAX = 64
 
-# Any version of Python can run this, and so report that it is the wrong one.
-_START = f"""
-version = "%d.%d" % sys.version_info[:2]
-if version != "{_VERSION}":
-    print("{_MARKER} version " + version)
-    sys.exit(1)
-worker = {{"__name__": "populi_worker"}}
-exec(compile(start["worker"], "<populi>", "exec"), worker)
-worker["serve"](start)
-"""
-_READ_START = "import json, sys; start = json.load(sys.stdin); exec(start['code'])"
+# A task with these reasons was ended by the mesh, and not by its call or by a user.
+_INTERRUPTED = ("worker_lost", "submitter_restarted", "local_execution_ended", "machine_slept")
+_DOWNLOAD_TRIES_MAX = 3
 
 
-class WorkerLost(Error):
+class WorkerLost(Error, BrokenProcessPool):
     """The process of a call has ended, or is out of reach. The call may have run in part."""
 
 
@@ -60,55 +66,19 @@ class RemoteError(Error):
     """The traceback from the other machine, as the cause of an exception or in its place."""
 
 
-def command(python: str | Sequence[str] | None, folder: Json | None) -> list[str]:
-    """The command of a warm process. It gets its code and its keys on standard input."""
-    if python is not None:
-        return [*([python] if isinstance(python, str) else python), "-u", "-c", _READ_START]
-    own = [] if folder is None else [os.path.relpath(".venv/bin/python", folder.get("inside", "."))]
-    choices = " ".join([*own, f"python{_VERSION}", "python3"])
-    script = f'for p in {choices}; do command -v $p >/dev/null && break; done; exec $p -u -c "$0"'
-    return ["/bin/sh", "-c", script, _READ_START]
-
-
-def start_of(folder: Json | None) -> Json:
-    """What each process needs before its first call."""
-    # In a call, the loaded cloudpickle was sent along, and has no files.
-    spec = PathFinder.find_spec("cloudpickle")
-    if spec is None or spec.origin is None:
-        raise Error("cloudpickle is missing; type `pip install cloudpickle`")
-    modules = {
-        f"cloudpickle.{path.stem}".removesuffix(".__init__"): path.read_text("utf-8")
-        for path in Path(spec.origin).parent.glob("*.py")
-    }
-    paths = []
-    if folder is not None:
-        root = Path(folder["path"]).resolve()
-        prefix = Path(sys.prefix).resolve()
-        paths = [
-            os.path.relpath(path, root / folder.get("inside", "."))
-            for path in (Path(entry).resolve() for entry in sys.path)
-            if path.is_relative_to(root) and not path.is_relative_to(prefix)
-        ]
-    worker = Path(_worker.__file__).read_text("utf-8")
-    return {"code": _START, "worker": worker, "modules": modules, "paths": paths, "marker": _MARKER}
-
-
-def say(text: str) -> None:
-    _write(STDERR, f"populi: {text}\n")
-
-
-def _write(kind: int, text: str) -> None:
-    # Output that nobody can take must not end the calls.
-    with contextlib.suppress(OSError, ValueError, AttributeError):
-        stream = sys.stdout if kind == STDOUT else sys.stderr
-        stream.write(text)
-        stream.flush()
-
-
 class Process:
     """One thread calls the methods, except `cancel`. Another reads the events of the task."""
 
-    def __init__(self, node: Node, request: Json, start: Json, changed: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        node: Node,
+        request: Json,
+        start: Json,
+        changed: Callable[[], None],
+        warn: Callable[[str], None],
+    ) -> None:
+        self._warn = warn
+        self._encoder = Encoder()
         self._node = node
         self._request = request
         self._keys = secrets.token_bytes(2 * _worker.KEY_BYTES)
@@ -122,7 +92,7 @@ class Process:
         self._result: Json | None = None
         self._held = b""
         self._task: str | None = None
-        self._machine = "its machine"
+        self.machine = "its machine"
         self.port: int | None = None
         self.waits: str | None = None
         """Why the task has no machine yet."""
@@ -130,47 +100,141 @@ class Process:
         self.is_cancelled = False
         self._is_idle = False
         self._is_closed = False
+        self._is_released = False
+        self.is_placed = False
         self._is_awaiting = False
-        self._has_answered = False
+        self._has_unfetched_files = False
+        self._has_lost_node = False
+        self._is_polled = False
+        self._output_bytes = 0
+        self._calls = 0
+        self.has_delivered = False
+        """Whether files of its last call were downloaded."""
+        self.runs_here = False
+        self.has_answered = False
+        self._has_run = False
         self._away_since: float | None = None
 
     def submit(self) -> None:
-        self._run = self._node.open("POST /v1/run", self._request)
+        self._run = self._node.across_restart(
+            lambda: self._node.open("POST /v1/run", self._request), self._is_over
+        )
         threading.Thread(target=self._follow, args=[self._run], daemon=True).start()
+
+    def _is_over(self) -> bool:
+        return self.is_cancelled or self._is_closed
 
     def _follow(self, run: Answer) -> None:
         text = {kind: codecs.getincrementaldecoder("utf-8")("replace") for kind in (STDOUT, STDERR)}
-        try:
-            for kind, payload in run.frames():
-                if kind == EVENT:
-                    self._on_event(parse(payload))
-                else:
+
+        def read(answer: Answer) -> None:
+            with contextlib.closing(answer):
+                for kind, payload in answer.frames():
+                    if kind == EVENT:
+                        self._on_event(parse(payload))
+                        continue
+                    self._output_bytes += len(payload)
                     output = self._greet(payload) if kind == STDOUT and not self.port else payload
-                    _write(kind, text[kind].decode(output))
+                    write(kind, text[kind].decode(output))
+
+        try:
+            try:
+                read(run)
+            except Error as error:
+                self._has_lost_node = error.code in NODE_AWAY
+                if not self._has_lost_node or self._task is None:
+                    raise
+            self._has_lost_node |= self._result is None
+            while self._result is None and self._task is not None and not self._is_released:
+                self._node.across_restart(lambda: self._poll(read), self._is_over)
         except Error as error:
             self._failure = self._failure or error
         finally:
-            _write(STDOUT, text[STDOUT].decode(self._held, True))
-            run.close()
+            write(STDOUT, text[STDOUT].decode(self._held, True))
             self._ended.set()
             self._disconnect()
             self._changed()
 
+    def _poll(self, read: Callable[[Answer], None]) -> None:
+        """A task with a folder outlives a restart of the node, but its events do not."""
+        self._is_polled = True
+        route = f"/v1/tasks/{self._task}"
+        task = self._node.call(f"GET {route}")
+        if task["outputBytes"] > self._output_bytes:
+            rest = {"follow": False, "tail": {"from": self._output_bytes}}
+            read(self._node.open(f"POST {route}/logs", rest))
+        if "endedUnixMs" in task:
+            with contextlib.closing(self._node.open(f"POST {route}/wait")) as waiting:
+                self._result = waiting.event()
+            return
+        self._has_lost_node = task["attached"] or self._channel is None
+        if self._has_lost_node:
+            with contextlib.suppress(Error, TimeoutError):
+                self._node.call(f"POST {route}/cancel", None, _CAUSE_SECONDS_MAX)
+        self._note_away("awaySinceUnixMs" in task)
+        time.sleep(RETRY_SECONDS)
+
+    def _note_away(self, is_away: bool) -> None:
+        self._away_since = (self._away_since or time.monotonic()) if is_away else None
+        if is_away:
+            self._disconnect()
+
+    @property
+    def was_interrupted(self) -> bool:
+        """Whether the loss or restart of a node has ended the process, and nothing of it runs."""
+        if not self.has_ended or self.is_cancelled:
+            return False
+        if self._result is None:
+            return self._has_lost_node and self._task is None
+        if self._result.get("mayBeRunning"):
+            return False
+        # A process that loses its connection between two calls exits.
+        has_left = self._is_polled and self._result.get("exitCode") == 0
+        return has_left or self._has_lost_node or self._result.get("reason") in _INTERRUPTED
+
+    @property
+    def has_never_run(self) -> bool:
+        """Whether the task has failed for lack of a machine."""
+        end = self._result or {}
+        return (
+            end.get("state") == "failed"
+            and not self._has_run
+            and end.get("reason") != "cannot_start"
+        )
+
+    @property
+    def is_starting(self) -> bool:
+        return self.port is None and not self.has_ended
+
+    def explain(self) -> str | None:
+        """Why the task does not run yet."""
+        with contextlib.suppress(Error, TimeoutError):
+            if self._task is not None and not self.is_placed:
+                route = f"GET /v1/tasks/{self._task}/explanation"
+                return (
+                    f"task {self._task} {self._node.call(route, None, _CAUSE_SECONDS_MAX)['now']}"
+                )
+        return None
+
     def _on_event(self, event: Json) -> None:
         if event["type"] == "result":
             self._result = event["task"]
+            self._has_lost_node = event.get("isNodeStopping", False)
+        if event["type"] == "missing":
+            self._output_bytes += event["bytes"]
         if event["type"] != "state":
             return
         if self._task is None:
             self._task = event["taskId"]
             threading.Thread(target=self._send_start, daemon=True).start()
-        self._machine = event.get("node") or self._machine
+        self.machine = event.get("node") or self.machine
         is_waiting = event["state"] in ("queued", "placing") and event.get("detail")
         self.waits = f"task {self._task} waits: {event['detail']}" if is_waiting else None
         self.has_waited |= bool(is_waiting)
-        is_away = event.get("reason") == "worker_away"
-        self._away_since = (self._away_since or time.monotonic()) if is_away else None
-        if is_away or event["state"] == "fallback":
+        self.is_placed = event["state"] in ("offered", "running")
+        self._has_run |= event["state"] == "running"
+        self._note_away(event.get("reason") == "worker_away")
+        if event["state"] == "fallback":
             self._disconnect()
         self._changed()
 
@@ -193,8 +257,8 @@ class Process:
             self._changed()
         else:
             self._failure = Error(
-                f"{self._machine} runs Python {found[2].decode()}, and this program runs "
-                f"{_VERSION}; install python{_VERSION} there, or name it with Executor(python=...)"
+                f"{self.machine} runs Python {found[2].decode()}, and this program runs "
+                f"{VERSION}; install python{VERSION} there, or name it with Executor(python=...)"
             )
         return output[: found.start()] + output[found.end() :]
 
@@ -207,8 +271,11 @@ class Process:
             raise self.loss("has ended before its first call")
         try:
             self._open_channel(self.port, _CONNECT_SECONDS_MAX)
-        except OSError:
-            raise self.loss(f"cannot be reached on its port {self.port}") from None
+        except (OSError, Error) as error:
+            if isinstance(error, Error) and error.code in NODE_AWAY:
+                self._await_end()
+            lost = self.loss(f"cannot be reached on its port {self.port}")
+            raise (error if isinstance(error, Error) else lost) from None
         self._is_idle = True
 
     def _open_channel(self, port: int, timeout: float | None) -> None:
@@ -241,6 +308,7 @@ class Process:
             except Error as error:
                 if error.code != "forward.runs_here":
                     raise
+                self.runs_here = True
                 connection = socket.create_connection(("127.0.0.1", port), _CONNECT_SECONDS_MAX)
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 return connection
@@ -259,12 +327,12 @@ class Process:
             return isinstance(error, BlockingIOError)
         return False
 
-    def _await_answer(self) -> _worker.Parts:
+    def _await_answer(self) -> Parts:
         """Connects again while the task lives. The process accepts when its call has ended."""
         assert self.port is not None
         is_broken = False
         while True:
-            with contextlib.suppress(OSError, Error, StopIteration):
+            with contextlib.suppress(OSError, Error):
                 if is_broken:
                     self._open_channel(self.port, None)
                 assert self._channel is not None
@@ -272,8 +340,13 @@ class Process:
             is_broken = True
             away = time.monotonic() - (self._away_since or time.monotonic())
             is_over = self.is_cancelled or away > _AWAY_SECONDS_MAX
-            if is_over or self._ended.wait(_RECONNECT_PAUSE_SECONDS):
+            if is_over or self._ended.wait(RETRY_SECONDS):
                 raise ConnectionResetError
+
+    def _await_end(self) -> None:
+        deadline = time.monotonic() + _AWAY_SECONDS_MAX
+        while not (self.is_cancelled or self.has_ended) and time.monotonic() < deadline:
+            self._ended.wait(RETRY_SECONDS)
 
     def _say_done(self) -> None:
         if self._is_awaiting and self._channel is not None:
@@ -281,35 +354,76 @@ class Process:
             with contextlib.suppress(OSError):
                 self._channel.socket.sendall(_worker.DONE)
 
-    def call(self, call: object) -> Any:
-        """`call` is a function with its arguments, or their pickle."""
+    def _exchange(self, message: list[bytes]) -> tuple[Json, Parts]:
         assert self._channel is not None
-        parts = [call] if isinstance(call, bytes) else _worker.dump(call)
-        self._is_idle = False
         try:
-            self._channel.send(parts)
-            del parts
+            self._channel.send(message)
+        except OSError:
+            self._disconnect()
+        try:
             self._is_awaiting = True
-            trace, *answer = self._await_answer()
+            first, *answer = self._await_answer()
         except OSError:
             raise self.loss("was lost during the call, which is not repeated") from None
         self._say_done()
-        self._is_idle = self._has_answered = True
-        if not trace:
-            return _worker.load(answer)
-        cause = RemoteError(f"in task {self._task} on {self._machine}\n{str(trace, 'utf-8')}")
+        return json.loads(bytes(first)), answer
+
+    def call(self, call: Call, doubts: _worker.Doubts) -> Any:
+        self._is_idle = self.has_delivered = False
+        self._calls += 1
+        message = self._encoder.encode(call, doubts)
+        report, answer = self._exchange(message)
+        # A link that has swallowed `DONE` and this call brings the answer to the one before again.
+        while report["call"] != self._calls:
+            report, answer = self._exchange(message)
+        self._is_idle = self.has_answered = True
+        for warning in report["warnings"]:
+            self._warn(warning)
+        self._has_unfetched_files |= report["hasFiles"]
+        if self._has_unfetched_files and "snapshot" in self._request["folder"]:
+            self._download()
+        if report["trace"] is None:
+            return Unpickler(answer).load()
+        cause = RemoteError(f"in task {self._task} on {self.machine}\n{report['trace']}")
         try:
-            error = _worker.load(answer)
+            error = Unpickler(answer).load()
         except Exception:
             error = None
         if not isinstance(error, BaseException):
             raise cause
         if isinstance(error, ModuleNotFoundError):
             error.msg += (
-                f" on {self._machine}; upload your own modules with Executor(files=True),"
+                f" on {self.machine}; upload your own modules with Executor(files=True),"
                 " and install others there or with `setup` in populi.project.toml"
             )
         raise error from cause
+
+    def _download(self) -> None:
+        def ask() -> Json:
+            return self._node.call(f"POST /v1/tasks/{self._task}/files", {"does": "get"})
+
+        began = time.monotonic()
+        for tries in itertools.count(1):
+            try:
+                home = self._node.across_restart(ask, self._is_over)["folder"].get("home", {})
+                break
+            except Error as error:
+                is_away = f"{error.code}".startswith(
+                    ("net.", "operation.", "task.files_unreported")
+                )
+                may_return = is_away and time.monotonic() - began < _AWAY_SECONDS_MAX
+                if self.is_cancelled or (tries >= _DOWNLOAD_TRIES_MAX and not may_return):
+                    return self._warn(f"files of a call are still on {self.machine}: {error}")
+                time.sleep(RETRY_SECONDS)
+        self._has_unfetched_files = home.get("state", "home") != "home"
+        self.has_delivered = bool(home.get("files"))
+        self._say_conflicts(home)
+
+    def _say_conflicts(self, home: Json) -> None:
+        for file in home.get("beside", []):
+            say(f"{file['path']} was also changed here or by another process; see {file['as']}")
+        if home.get("stayed") and not self._request["folder"]["deletes"]:
+            self._warn("files that calls have deleted stay here without Executor(delete=True)")
 
     def loss(self, what: str) -> Error:
         if not self.is_cancelled:
@@ -328,7 +442,7 @@ class Process:
                 hint = f"`populi explain {self._task}` says what has to change"
                 return Error(f"{cause}\n{hint}", "task.failed")
         return WorkerLost(
-            f"the Python process on {self._machine} {what} ({cause}); "
+            f"the Python process on {self.machine} {what} ({cause}); "
             f"`populi task {self._task}` shows more"
         )
 
@@ -356,20 +470,20 @@ class Process:
             with contextlib.suppress(Error, TimeoutError):
                 self._node.call(f"POST /v1/tasks/{self._task}/cancel", options, _CANCEL_SECONDS_MAX)
             self._ended.wait(_CAUSE_SECONDS_MAX)
+        self._is_released = True
         if self._run is not None:
             self._run.hang_up()
         self._close_channel()
         home = (self._result or {}).get("folder", {}).get("home", {})
         is_ordinary_end = self._result is not None and "exitCode" in self._result
         if home.get("files") and home["state"] != "home":
-            say(f"files are still on {self._machine}; type `populi files {self._task} --get`")
-        elif "folder" in self._request and self._has_answered and not (home or is_ordinary_end):
+            say(f"files are still on {self.machine}; type `populi files {self._task} --get`")
+        elif self._has_unfetched_files and not (home or is_ordinary_end):
             say(
-                f"files of calls that have finished may still be on {self._machine}; "
+                f"files of calls that have finished may still be on {self.machine}; "
                 f"when it is back, `populi files {self._task}` says how to fetch them"
             )
-        for file in home.get("beside", []):
-            say(f"{file['path']} was also changed here or by another process; see {file['as']}")
+        self._say_conflicts(home)
 
     def _let_exit(self) -> None:
         """The download of the files that the calls have made takes as long as it needs."""

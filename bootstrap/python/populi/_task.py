@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from contextlib import closing
 from dataclasses import dataclass
+from typing import Any
 
-from ._node import EVENT, Env, Error, Json, Node, Option, Value, parse, prepare
+from ._node import EVENT, NODE_AWAY, Env, Error, Json, Node, Option, Value, parse, prepare, say
 
 # With a timeout of 0, a socket would not even wait for the answer about a task that has ended.
 _WAIT_SECONDS_MIN = 0.1
@@ -46,11 +48,21 @@ class Task:
 
     def wait(self, timeout: float | None = None) -> Status:
         """Waits for the end of the task and for its files. A task that fails raises nothing."""
-        seconds = None if timeout is None else max(timeout, _WAIT_SECONDS_MIN)
-        try:
+        deadline = None if timeout is None else time.monotonic() + timeout
+
+        def is_late() -> bool:
+            return deadline is not None and time.monotonic() >= deadline
+
+        def ask() -> Json:
+            seconds = deadline and max(deadline - time.monotonic(), _WAIT_SECONDS_MIN)
             with closing(self._node.open(f"POST /v1/tasks/{self.id}/wait", None, seconds)) as call:
-                return status_of(call.event())
-        except TimeoutError:
+                return call.event()
+
+        try:
+            return status_of(self._node.across_restart(ask, is_late))
+        except (TimeoutError, Error) as error:
+            if isinstance(error, Error) and not (is_late() and error.code in NODE_AWAY):
+                raise
             raise TimeoutError(f"task {self.id} has not ended within {timeout} s") from None
 
     def logs(self) -> str:
@@ -87,17 +99,29 @@ def task(task_id: str | int, *, profile: str | None = None, data_dir: Value | No
 
 def submit(
     argv: Sequence[Value],
-    *,
+    *more: object,
     gpus: int | None = None,
     min_vram: str | None = None,
     on: str | None = None,
     files: bool | None = None,
     env: Env | None = None,
-    **options: Option,
+    **options: Option | Task | Sequence[Task],
 ) -> Task:
     """Runs a command in the background. Every option of `populi submit` is a keyword."""
-    if isinstance(argv, str) or not argv:
+    if callable(argv):
+        raise TypeError("submit runs a program; for a function, use populi.Executor().submit")
+    if isinstance(argv, str) or not argv or more:
         raise TypeError('submit takes a program and its arguments, such as ["python3", "train.py"]')
     options.update(gpus=gpus, min_vram=min_vram, on=on, files=files)
-    node, request = prepare([str(word) for word in argv], env or {}, options)
-    return Task(node, node.call("POST /v1/tasks", request)["taskId"])
+    plain = {name: _with_ids(value) for name, value in options.items()}
+    node, request = prepare([str(word) for word in argv], env or {}, plain)
+    made = node.call("POST /v1/tasks", request)
+    for warning in made.get("folder", {}).get("sent", {}).get("warnings", []):
+        say(f"warning: {warning}")
+    return Task(node, made["taskId"])
+
+
+def _with_ids(value: Any) -> Any:
+    if isinstance(value, list | tuple | set):
+        return [_with_ids(one) for one in value]
+    return value.id if isinstance(value, Task) else value

@@ -1,26 +1,32 @@
 """The process that runs the calls, and the messages between it and the caller.
 
-The caller sends this file to the other machine, so it imports only the standard library.
+The caller sends this file to the other machine, so it imports only what is sent along.
 """
 
 from __future__ import annotations
 
 import contextlib
 import hmac
-import importlib
 import io
+import itertools
+import json
+import marshal
+import operator
 import os
-import pickle
 import selectors
 import signal
 import socket
 import struct
 import sys
 import traceback
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator
 from importlib.machinery import ModuleSpec
-from types import ModuleType
 from typing import Any
+
+from ._script import Parts, Script, Unpickler, dump, namespace
+from ._settings import AfterImport
+from ._watch import Watch
 
 KEY_BYTES = 32
 # Connections that have not shown the key yet. Above the limit, the oldest is closed.
@@ -33,45 +39,8 @@ _NUMBER = struct.Struct(">Q")
 # The caller sends this byte when it has the answer, or does not want it any more.
 DONE = b"."
 
-Parts = Sequence[bytes | bytearray | memoryview]
-
-
-def dump(value: object) -> Parts:
-    """A pickle, followed by the memory of large arrays, which is not copied."""
-    buffers: list[pickle.PickleBuffer] = []
-    data = importlib.import_module("cloudpickle").dumps(value, 5, buffers.append)
-    return [data, *(buffer.raw() for buffer in buffers)]
-
-
-def load(parts: Parts) -> Any:
-    return pickle.loads(parts[0], buffers=parts[1:])
-
-
-class _Unpickler(pickle.Unpickler):
-    """Names the caller's functions and classes in `__main__`, where `multiprocessing` looks."""
-
-    def __init__(self, parts: Parts) -> None:
-        super().__init__(io.BytesIO(parts[0]), buffers=parts[1:])
-        self._made: list[Any] = []
-
-    def find_class(self, module: str, name: str) -> Any:
-        found = super().find_class(module, name)
-        if name not in ("_make_function", "_make_skeleton_class"):
-            return found
-        made = self._made
-
-        def make(*args: Any) -> Any:
-            made.append(found(*args))
-            return made[-1]
-
-        return make
-
-    def load(self) -> Any:
-        value = super().load()
-        for one in self._made:
-            if one.__module__ == "__main__" and one.__qualname__.isidentifier():
-                setattr(sys.modules["__main__"], one.__qualname__, one)
-        return value
+Doubts = tuple[list[str], list[tuple[str, str, object]]]
+"""Environment variables that the caller has, and values of modules that it has changed."""
 
 
 class Channel:
@@ -88,7 +57,7 @@ class Channel:
         for piece in [b"".join([header, *parts])] if is_small else [header, *parts]:
             self.socket.sendall(piece)
 
-    def receive(self) -> Parts:
+    def receive(self) -> list[bytearray]:
         (count,) = _NUMBER.unpack(self.read(_NUMBER.size))
         return [self.read(length) for (length,) in _NUMBER.iter_unpack(self.read(8 * count))]
 
@@ -101,24 +70,6 @@ class Channel:
     def close(self) -> None:
         self._reader.close()
         self.socket.close()
-
-
-class _SentModules:
-    """Imports the caller's cloudpickle, because pickles name functions of exactly its version."""
-
-    def __init__(self, sources: dict[str, str]) -> None:
-        self._sources = sources
-
-    def find_spec(self, name: str, *_: object) -> ModuleSpec | None:
-        loader: Any = self
-        is_sent = name in self._sources
-        return ModuleSpec(name, loader, is_package="." not in name) if is_sent else None
-
-    def create_module(self, _: ModuleSpec) -> None:
-        return None
-
-    def exec_module(self, module: ModuleType) -> None:
-        exec(compile(self._sources[module.__name__], module.__name__, "exec"), vars(module))
 
 
 def _accept(listener: socket.socket, key: bytes) -> socket.socket:
@@ -173,33 +124,98 @@ def _deliver(channel: Channel, answer: Parts) -> bool:
     return False
 
 
-def _answer(channel: Channel) -> Parts:
-    """Runs one call. The answer begins with the text of its traceback, which may be empty."""
-    parts = channel.receive()
+def is_literal(value: object, literal: object) -> bool:
     try:
-        function, args, kwargs = _Unpickler(parts).load()
-        del parts
-        answer = [b"", *dump(function(*args, **kwargs))]
-    except BaseException as error:
-        # The first frame is this function.
-        frames = error.__traceback__ and error.__traceback__.tb_next
-        text = "".join(traceback.format_exception(type(error), error, frames))
-        answer = [text.encode(errors="backslashreplace")]
+        return type(value) is type(literal) and value == literal
+    except Exception:
+        return False
+
+
+def _confirm(doubts: Doubts) -> Iterator[str]:
+    variables, literals = doubts
+    for name in variables:
+        if name not in os.environ:
+            yield f"the process lacks the variable {name}; Executor(env={{{name!r}: …}}) sets it"
+    for module, name, literal in literals:
+        with contextlib.suppress(Exception):
+            if is_literal(operator.attrgetter(name)(sys.modules[module]), literal):
+                yield (
+                    f"this program has changed {module}.{name}, but the process has the value "
+                    "from the file; pass it as an argument, or set it in an initializer"
+                )
+
+
+class Calls:
+    """Runs the messages of `_encoder`."""
+
+    def __init__(self, root: str | None) -> None:
+        self._script = Script()
+        self._numbers = itertools.count(1)
+        self._blocks: dict[int, bytearray] = {}
+        self._watch = None if root is None else Watch(root)
+
+    def _receive(self, channel: Channel) -> dict[str, Any]:
+        first, *data = channel.receive()
+        header: dict[str, Any] = marshal.loads(first)
+        blocks = self._blocks | dict(zip(header["blocks"], data, strict=True))
+        del data
+        self._blocks = {number: blocks[number] for number in header["kept"]}
+        pickles = [header["arguments"], *header["versions"].values()]
+        uses = Counter(number for parts in pickles for part in parts for number in part)
+        for parts in pickles:
+            for at, numbers in enumerate(parts):
+                # A call may change its arrays, so each gets a copy.
+                parts[at] = bytearray()
+                for number in numbers:
+                    uses[number] -= 1
+                    parts[at] += blocks[number] if uses[number] else blocks.pop(number)
+        for number in header["unused"]:
+            self._script.forget(number)
+        self._script.unloaded.update(header.pop("versions"))
+        return header
+
+    def answer(self, channel: Channel) -> Parts:
+        """Runs one call. The answer has a report as JSON, and the result or the exception."""
+        header = self._receive(channel)
+        warnings, trace = [], None
         try:
-            answer += dump(error)
-        except Exception:
-            answer += dump(None)
-    with contextlib.suppress(OSError, ValueError, AttributeError):
-        sys.stdout.flush()
-        sys.stderr.flush()
-    return answer
+            warnings += [self._script.bind(*one) for one in header["bind"]]
+            warnings += map(self._script.check_reset, header["touched"])
+            function, args, kwargs = Unpickler(header.pop("arguments")).load()
+            answer = dump(function(*args, **kwargs))
+        except BaseException as error:
+            # The first frame is this function.
+            frames = error.__traceback__ and error.__traceback__.tb_next
+            trace = "".join(traceback.format_exception(type(error), error, frames))
+            del frames
+            try:
+                answer = dump(error)
+            except Exception:
+                answer = dump(None)
+        with contextlib.suppress(OSError, ValueError, AttributeError):
+            sys.stdout.flush()
+            sys.stderr.flush()
+        report = {
+            "call": next(self._numbers),
+            "trace": trace,
+            "warnings": [*filter(None, warnings), *_confirm(header["doubts"])],
+            "hasFiles": self._watch is not None and self._watch.has_changed(),
+        }
+        return [json.dumps(report).encode(), *answer]
 
 
 def serve(start: dict[str, Any]) -> None:
-    for name in [name for name in sys.modules if name in start["modules"]]:
-        del sys.modules[name]
-    sys.meta_path.insert(0, _SentModules(start["modules"]))
-    importlib.import_module("cloudpickle")
+    script = namespace()
+    for name in [name for name in script if not name.startswith("__")]:
+        del script[name]
+    # With this, `multiprocessing` does not run `__file__` in the processes that it spawns.
+    script["__spec__"] = ModuleSpec("__main__", None)
+    if start["file"] is not None:
+        script["__file__"] = os.path.abspath(start["file"])
+    # Python imports it only when it shows a warning, which is too late for its filters.
+    __import__("warnings")
+    sys.meta_path.insert(0, AfterImport(start["settings"]))
+    calls = Calls(start["root"])
     # Absolute paths, so that imports still work after a call has changed the folder.
     paths = [*start["paths"], *sys.path]
     sys.path[:] = [os.path.abspath(path) for path in paths]
@@ -214,7 +230,7 @@ def serve(start: dict[str, Any]) -> None:
         channel = _connect(listener, keys)
         with contextlib.suppress(ConnectionError, KeyboardInterrupt):
             while True:
-                answer = _answer(channel)
+                answer = calls.answer(channel)
                 # A machine may have slept. The lease of the task limits this wait.
                 while not _deliver(channel, answer):
                     channel.close()

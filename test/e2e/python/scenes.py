@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures as futures
 import contextlib
+import io
 import multiprocessing
 import os
 import signal
@@ -194,6 +195,8 @@ def commands():
     assert task.cancel() == task.wait() == task.status() == populi.task(task.id).status()
     typed = populi.submit(["sh", "-c", "echo $0 $B", 0.5], env={"B": Path("/b")}, timeout=60)
     assert typed.wait().exit_code == 0 and typed.logs() == "0.5 /b\n"
+    assert populi.submit(["true"], after=typed).wait().exit_code == 0
+    raises(TypeError, lambda: populi.submit(abs, -1), "Executor")
 
 
 def square(x):
@@ -216,6 +219,7 @@ def habits():
         assert [call.result()["rate"] for call in calls] == [1, 2, 3]
     with populi.Executor(1, on="attic", initializer=sys.exit) as pool:
         raises(populi.Error, pool.submit(abs, -1).result, "initializer")
+        raises(futures.BrokenExecutor, lambda: pool.submit(abs, -1))
 
 
 def broken_link():
@@ -229,9 +233,60 @@ def broken_link():
     with populi.Executor(1, on="attic") as pool:
         future = pool.submit(once)
         until(begun.exists)
-        future._process._disconnect()
+        process = future._process
+        process._disconnect()
         go.touch()
         assert future.result() == pool.submit(task_id).result()
+        # The link loses a confirmation, and the call behind it.
+        process._say_done = lambda: None
+        assert pool.submit(abs, -1).result() == 1
+        del process._say_done
+        process._channel.send = lambda _: process._disconnect()
+        assert pool.submit(abs, -2).result() == 2
+
+
+def memory():
+    import resource
+
+    import numpy
+
+    def peak_mb():
+        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1000
+
+    data, go = numpy.arange(12_500_000), Path("go-memory").absolute()
+    count = int(sys.argv[2]) if sys.argv[2:] else 30
+    with populi.Executor(1, on="attic", python=sys.executable) as pool:
+        pool.submit(until, go.exists)
+        calls = [pool.submit(numpy.take, data, at) for at in range(count)]
+        go.touch()
+        assert [call.result() for call in calls] == [*range(count)]
+        # Different arrays are not shared, so `submit` has to wait.
+        populi._pool._QUEUED_BYTES_MAX = 20_000_000
+        calls = [pool.submit(numpy.min, data[:1_000_000] + at) for at in range(50)]
+        assert [call.result() for call in calls] == [*range(50)]
+        peaks = peak_mb(), pool.submit(peak_mb).result()
+        assert max(peaks) < 400, peaks
+
+
+def cells():
+    """Each pool takes the whole machine, as one with its GPUs would."""
+    whole = {"on": "attic", "cores": len(os.sched_getaffinity(0)), "idle_timeout": None}
+    for _ in range(2):
+        pool = populi.Executor(1, **whole)
+        assert pool.submit(abs, -1).result() == 1
+
+    def interrupt():
+        until(Path("mapped").exists)
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+
+    threading.Thread(target=interrupt).start()
+    raises(KeyboardInterrupt, lambda: list(pool.map(hold, [os.path.abspath("mapped")] * 3)))
+    assert pool.submit(abs, -2).result() == 2
+    with contextlib.redirect_stderr(io.StringIO()) as said:
+        waiting = populi.Executor(1, **whole).submit(abs, -3)
+        until(lambda: "another pool of this program" in said.getvalue())
+    pool.shutdown()
+    assert waiting.result() == 3
 
 
 def lost_machine():
@@ -242,6 +297,7 @@ def lost_machine():
     os.chdir("small")
     with populi.Executor(1, on="attic", files=True) as pool:
         pool.submit(Path("made").touch).result()
+        assert Path("made").exists()
         future, pid = held(pool, str(path))
         print(pid, flush=True)
         raises(populi.WorkerLost, future.result, "attic")

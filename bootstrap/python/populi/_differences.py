@@ -1,0 +1,183 @@
+"""Finds the state of this program that a process cannot get, and warns of it."""
+
+from __future__ import annotations
+
+import ast
+import contextlib
+import dis
+import operator
+import os
+import re
+import sys
+import sysconfig
+from collections.abc import Callable, Iterator
+from pathlib import Path, PurePath
+from types import CodeType, FunctionType
+from typing import Any
+
+from ._arrays import is_tensor
+from ._node import Json
+from ._pickler import Pickler, codes_in, globals_of, is_script, texts_in
+from ._worker import Doubts, is_literal
+
+_LIBRARIES = (sysconfig.get_path("stdlib"), os.path.dirname(__file__))
+# Paths are looked for in pickles up to this size.
+_SEARCHED_BYTES_MAX = 1024 * 1024
+_FILE_FUNCTIONS = {"open", "Path", "glob", "listdir", "walk", "exists", "save", "savefig", "to_csv"}
+
+
+def _is_own(file: object, roots: list[str]) -> bool:
+    if not isinstance(file, str):
+        return False
+    is_near = file.startswith((os.getcwd() + "/", os.path.abspath(sys.path[0]) + "/", *roots))
+    is_installed = "-packages/" in file or file.startswith(_LIBRARIES)
+    return file.endswith(".py") and is_near and not is_installed
+
+
+def _is_outdated(names: dict[str, Any], tree: ast.Module) -> bool:
+    """Whether a function or method differs from its source. pytest rewrites those of tests."""
+    file, values = names["__file__"], list(names.values())
+    values += [one for kind in values if isinstance(kind, type) for one in vars(kind).values()]
+    codes = [one.__code__ for one in values if type(one) is FunctionType]
+    current = set(codes_in(compile(tree, file, "exec", dont_inherit=True)))
+    return "@pytest_ar" not in names and any(
+        one.co_filename == file and one not in current for one in codes
+    )
+
+
+def _iterates(code: CodeType, name: str) -> bool:
+    for one in codes_in(code):
+        steps = list(dis.get_instructions(one))
+        for before, step, after in zip([steps[0], *steps], steps, steps[1:], strict=False):
+            is_listed = before.argval in ("list", "tuple", "enumerate", "zip", "iter", "join")
+            is_looped = after.opname in ("GET_ITER", "LIST_EXTEND")
+            if step.argval == name and (is_listed or is_looped):
+                return True
+    return False
+
+
+def _literals_in(body: list[ast.stmt]) -> dict[str, object]:
+    """The plain values that a module assigns to its names, its classes and their instances."""
+    found: dict[str, object] = {}
+    for node in body:
+        if isinstance(node, ast.ClassDef):
+            found |= {f"{node.name}.{name}": one for name, one in _literals_in(node.body).items()}
+        elif isinstance(node, ast.Assign | ast.AnnAssign) and node.value is not None:
+            name = ast.unparse(node.targets[0] if isinstance(node, ast.Assign) else node.target)
+            with contextlib.suppress(ValueError, TypeError):
+                found[name] = ast.literal_eval(node.value)
+            if isinstance(node.value, ast.Call):
+                kind = ast.unparse(node.value.func) + "."
+                fields = {k.removeprefix(kind): v for k, v in found.items() if k.startswith(kind)}
+                for keyword in node.value.keywords:
+                    with contextlib.suppress(ValueError, TypeError):
+                        fields[f"{keyword.arg}"] = ast.literal_eval(keyword.value)
+                found |= {f"{name}.{field}": one for field, one in fields.items()}
+                found |= {name: fields} if kind == "dict." else {}
+    return found
+
+
+class Differences:
+    def __init__(self, request: Json, warn: Callable[[str], None]) -> None:
+        self._root: str | None = (request.get("folder") or {}).get("path")
+        self._roots = [f"{self._root}/"] if self._root else []
+        self._runs_in_home = self._root is None and not request.get("cwd")
+        self._cwd = os.getcwd()
+        self._warn = warn
+        self._variables: set[str] = set()
+        self._literals: dict[str, dict[str, object]] = {}
+        self._modules: set[str] = set()
+        self._module_count = 0
+
+    def inspect(self, pickler: Pickler) -> None:
+        for function in pickler.definitions:
+            if isinstance(function, FunctionType):
+                self._inspect_function(function)
+        if any(kind.__module__ == "optuna.storages._in_memory" for kind in pickler.kinds):
+            self._warn(
+                "the call gets a copy of the Optuna study, so what it suggests or reports is "
+                "lost; call trial.suggest_… here, and submit the values"
+            )
+        for name in pickler.filled_caches:
+            self._warn(f"the cache of {name} is not sent, so each process computes its values anew")
+        if any(map(is_tensor, pickler.kinds)):
+            tensors = (one for _, one in pickler.memo.copy().values() if is_tensor(type(one)))
+            if any(one.grad_fn is not None for one in tensors):
+                self._warn("a tensor is sent without its autograd graph; compute it in the call")
+        size = sum(len(block.data) for block in pickler.frozen[0])
+        if self._root is None or size > _SEARCHED_BYTES_MAX:
+            return
+        paths = (f"{x}/" for _, x in pickler.memo.copy().values() if isinstance(x, str | PurePath))
+        if any(path.startswith(f"{self._root}/") and path[-4:] != ".py/" for path in paths):
+            self._warn(
+                f"a call names {self._root}, but its copy has another path; use relative ones"
+            )
+
+    def _inspect_function(self, function: FunctionType) -> None:
+        code, names = function.__code__, function.__globals__
+        used = set(globals_of(code))
+        if is_script(names):
+            self._inspect_script_code(code, names)
+        elif _is_own(names.get("__file__"), self._roots):
+            others = [one.__code__ for one in names.values() if isinstance(one, FunctionType)]
+            assigned = {name for one in [code, *others] for name in globals_of(one, "STORE_GLOBAL")}
+            for name in used & assigned:
+                self._warn(
+                    f"{function.__qualname__} gets a copy of `{name}` with each call; define it "
+                    f"at the top of {names['__name__']} to use that of its process"
+                )
+        for one in codes_in(code):
+            if "environ" in one.co_names or "getenv" in one.co_names:
+                self._variables |= {text for text in one.co_consts if isinstance(text, str)}
+
+    def _inspect_script_code(self, code: CodeType, names: dict[str, Any]) -> None:
+        used = set(globals_of(code))
+        words = {name for one in codes_in(code) for name in one.co_names}
+        searching = used & {"globals", "eval", "exec"} - names.keys() | words & {"__subclasses__"}
+        for name in searching | ({"sys.modules"} if {"sys", "modules"} <= words else set()):
+            self._warn(f"`{name}` in a call finds only the globals that its functions name")
+        for name in used:
+            if isinstance(names.get(name), set | frozenset) and _iterates(code, name):
+                self._warn(f"the set `{name}` may have another order in a process; use sorted()")
+        if "hash" in used and code.co_name != "__hash__" and "PYTHONHASHSEED" not in os.environ:
+            self._warn(
+                "hash() of a text differs in a process; use zlib.crc32, or set PYTHONHASHSEED"
+            )
+        for text in texts_in(code) if self._runs_in_home and words & _FILE_FUNCTIONS else ():
+            if os.path.exists(text.partition("/")[0]) or text.startswith("*"):
+                self._warn(f"{text} in a call is not in your folder without Executor(files=True)")
+
+    def doubts(self) -> Doubts:
+        """Only the process can tell whether these matter: an initializer may have set them."""
+        if self._root is not None and os.getcwd() != self._cwd:
+            self._warn(f"calls still run in the copy of {self._cwd}; make a new pool after chdir")
+        if len(sys.modules) != self._module_count:
+            modules = sys.modules.copy()
+            for name in modules.keys() - self._modules:
+                with contextlib.suppress(OSError, SyntaxError, ValueError, AttributeError):
+                    # This does not make a lazy module load itself.
+                    self._read_module(name, object.__getattribute__(modules[name], "__dict__"))
+            self._modules, self._module_count = set(modules), len(modules)
+        variables = [name for name in self._variables.copy() if name in os.environ]
+        return variables, list(self._changed_literals())
+
+    def _read_module(self, name: str, names: dict[str, Any]) -> None:
+        if is_script(names) or not _is_own(names.get("__file__"), self._roots):
+            return
+        source = Path(names["__file__"]).read_text("utf-8-sig", "replace")
+        tree = ast.parse(source)
+        if _is_outdated(names, tree):
+            self._warn(
+                f"the module {name} was edited after its import, and calls get the new version"
+            )
+        self._literals[name] = _literals_in(tree.body)
+        self._variables |= set(
+            re.findall(r"""(?:environ(?:\[|\.get\()|getenv\()["'](\w+)""", source)
+        )
+
+    def _changed_literals(self) -> Iterator[tuple[str, str, object]]:
+        for module, literals in self._literals.copy().items():
+            for name, literal in literals.items():
+                with contextlib.suppress(Exception):
+                    if not is_literal(operator.attrgetter(name)(sys.modules[module]), literal):
+                        yield module, name, literal

@@ -1,0 +1,175 @@
+/** `populi.Executor` against Python at home. The worker has a Python of its own with only numpy, and cannot see the folders of the laptop. */
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { CLI, DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { PYTHON, pathWithProgram } from '../../bootstrap/python/environment.ts'
+import { NIGHTLY } from '../nightly.ts'
+import { untilConnected } from './support/conditions.ts'
+
+const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8')
+const [HEAD, ...CELLS] = read('python/programs.py').split(/^# %% /m)
+const PROGRAMS = CELLS.map((cell) => [cell.slice(0, cell.indexOf('\n')), `${HEAD}# ${cell}`] as const)
+const recipe = (name: string) =>
+  new RegExp(`### ${name}.*?\`\`\`python\n(.*?)\`\`\``, 's').exec(read('../../docs/guides/python.md'))?.[1] ??
+  ''
+const TORCH = join(PYTHON, '../../../torch/bin/python')
+/** Debian has its tests in libpython3.11-testsuite. */
+const SYSTEM_PYTHON = '/usr/bin/python3'
+
+describe.runIf(existsSync(PYTHON) && spawnSync('unshare', ['--mount', 'true']).status === 0)(
+  '2 real nodes',
+  () => {
+    let folder: string
+    let nodes: Record<'laptop' | 'attic', DemoNode>
+    let env: NodeJS.ProcessEnv
+
+    beforeAll(async () => {
+      folder = mkdtempSync(join(tmpdir(), 'populi-e2e-'))
+      const [home, venv] = [join(folder, 'home'), join(folder, 'venv')]
+      const packages = (pattern: string) => globSync(join(PYTHON, '../../lib/*/site-packages', pattern))
+      execFileSync(PYTHON, ['-m', 'venv', '--without-pip', venv])
+      for (const path of packages('numpy*'))
+        symlinkSync(path, join(`${globSync(`${venv}/lib/*/site-packages`)}`, basename(path)))
+      const own = ['../../bootstrap/python/populi', 'python/pools.py'].map((path) =>
+        join(import.meta.dirname, path),
+      )
+      for (const path of [...own, ...packages('cloudpickle')])
+        cpSync(path, join(home, 'site-packages', basename(path)), { recursive: true })
+      const hiding = ['unshare', '--mount', 'sh', '-c', 'mount -t tmpfs none "$0" && exec "$@"', home]
+      const settings = { POPULI_LEASE_TTL_MS: '30000' }
+      nodes = {
+        laptop: new DemoNode(folder, 'laptop', settings),
+        attic: new DemoNode(
+          folder,
+          'attic',
+          { ...settings, PATH: `${venv}/bin:${process.env['PATH']}` },
+          undefined,
+          hiding,
+        ),
+      }
+      await formMesh(nodes.laptop, [nodes.attic], () => undefined, AbortSignal.timeout(240_000))
+      env = {
+        ...process.env,
+        PATH: await pathWithProgram(join(home, 'bin'), CLI),
+        PYTHONPATH: join(home, 'site-packages'),
+        POPULI_DATA_DIR: nodes.laptop.dataDir,
+        NODE_COMPILE_CACHE: join(folder, 'compile-cache'),
+      }
+    })
+
+    afterAll(async () => {
+      await Promise.all(Object.values(nodes).map((node) => node.end('SIGKILL')))
+      rmSync(folder, { recursive: true, force: true, maxRetries: 10 })
+    })
+
+    function start(source: string, { args = [] as string[], POOL = 'mesh', python = PYTHON } = {}) {
+      const cwd = mkdtempSync(join(folder, 'home/project-'))
+      writeFileSync(join(cwd, 'main.py'), source)
+      const child = spawn(python, ['main.py', ...args], { cwd, env: { ...env, POOL } })
+      onTestFinished(() => void child.kill('SIGKILL'))
+      const said = { out: '', err: '' }
+      child.stdout.on('data', (text) => {
+        said.out += text
+      })
+      child.stderr.on('data', (text) => {
+        said.err += text
+      })
+      const closed = once(child, 'close')
+      const ended = async () => {
+        expect((await closed)[0], said.err).toBe(0)
+        return said
+      }
+      return { said, ended }
+    }
+
+    it.each(PROGRAMS)('%s', async (title, source) => {
+      const [, warning] = /\[says (.*)]/.exec(title) ?? []
+      const { out, err } = await start(source).ended()
+      if (warning !== undefined) return expect(err).toContain(warning)
+      const atHome = await start(source, { POOL: title.includes('[in turn]') ? 'in turn' : 'fork' }).ended()
+
+      expect(atHome.out).not.toBe('')
+      expect(out).toBe(atHome.out)
+      if (!source.includes('files=True')) expect(err).toBe('')
+    })
+
+    it.runIf(existsSync(TORCH))(
+      'a global model of PyTorch, its gradients and its optimizer train as in a fork',
+      NIGHTLY,
+      async () => {
+        const printed = async (POOL: string) =>
+          (await start(read('python/training.py'), { python: TORCH, POOL }).ended()).out
+        expect(await printed('mesh')).toBe(await printed('fork'))
+      },
+    )
+
+    it('the recipe for Optuna finds parameters', async () => {
+      expect((await start(recipe('Optuna')).ended()).out).toMatch(/^{'rate': [\d.e-]+}\n$/)
+    })
+
+    it('the recipe for Hydra runs each job with its own settings', async () => {
+      const args = ['--multirun', 'hydra/launcher=joblib', 'hydra.launcher.n_jobs=2', '+rate=1,2,3']
+      const { out } = await start(recipe('Hydra'), { args }).ended()
+      expect(out.match(/loss \d/g)?.sort()).toEqual(['loss 2', 'loss 4', 'loss 6'])
+    })
+
+    it.runIf(existsSync('/usr/lib/python3.11/test/test_concurrent_futures.py'))(
+      'the generic tests of CPython pass',
+      NIGHTLY,
+      async () => {
+        const { err } = await start(read('python/cpython.py'), { python: SYSTEM_PYTHON }).ended()
+        expect(err).toMatch(/Ran \d\d tests.*\n\nOK\n/)
+      },
+    )
+
+    async function restart(
+      name: 'laptop' | 'attic',
+      signal: 'SIGTERM' | 'SIGKILL',
+      options: { on?: string; files?: boolean },
+    ) {
+      await untilConnected(Object.values(nodes))
+      const signals = mkdtempSync(join(folder, 'signals-'))
+      const { said, ended } = start(read('python/restart.py'), { args: [signals, JSON.stringify(options)] })
+      await expect
+        .poll(() => ['4', '5'].every((one) => existsSync(join(signals, one))) || said.err)
+        .toBe(true)
+      await nodes[name].end(signal)
+      if (options.on === undefined)
+        await expect.poll(() => said.err).toContain('on this machine until attic is back')
+      await nodes[name].up()
+      mkdirSync(join(signals, 'go'))
+      const { err } = await ended()
+      expect(err.includes('begins again'), err).toBe(name === 'attic' || !options.files)
+    }
+
+    it.each([
+      ['laptop', 'SIGTERM', { on: 'attic' }],
+      ['laptop', 'SIGKILL', { on: 'attic', files: true }],
+      ['attic', 'SIGKILL', { on: 'attic', files: true }],
+      ['attic', 'SIGTERM', {}],
+    ] as const)('Y5, Y6: a map and a wait get through a restart of %s by %s, with %j', restart)
+
+    it.each([
+      ['laptop', 'SIGKILL', { on: 'attic' }],
+      ['laptop', 'SIGTERM', { on: 'attic', files: true }],
+      ['attic', 'SIGTERM', { on: 'attic', files: true }],
+      ['attic', 'SIGKILL', { on: 'attic' }],
+      ['attic', 'SIGTERM', { on: 'attic' }],
+    ] as const)('Y5: they also get through a restart of %s by %s, with %j', NIGHTLY, restart)
+  },
+)

@@ -1,0 +1,27 @@
+"""The pool that the variable POOL names, for `programs.py`."""
+
+import concurrent.futures as futures
+import multiprocessing
+import os
+
+
+class InTurn(futures.Executor):
+    def submit(self, function, *args):
+        future = futures.Future()
+        try:
+            future.set_result(function(*args))
+        except Exception as error:
+            future.set_exception(error)
+        return future
+
+
+def Pool(size, initializer=None, initargs=(), **options):
+    if os.environ["POOL"] == "in turn":
+        return InTurn()
+    if os.environ["POOL"] == "fork":
+        return futures.ProcessPoolExecutor(
+            size, multiprocessing.get_context("fork"), initializer, initargs
+        )
+    import populi
+
+    return populi.Executor(size, on="attic", initializer=initializer, initargs=initargs, **options)
