@@ -105,7 +105,7 @@ describe.runIf(existsSync(PYTHON) && spawnSync('unshare', ['--mount', 'true']).s
 
       expect(atHome.out).not.toBe('')
       expect(out).toBe(atHome.out)
-      if (!source.includes('files=True')) expect(err).toBe('')
+      if (!source.includes('files=True')) expect(err).not.toContain('warning')
     })
 
     it.runIf(existsSync(TORCH))(

@@ -3,7 +3,8 @@
 from ._executor import Executor
 from ._node import Error
 from ._pool import BrokenPool, Future
-from ._process import RemoteError, WorkerLost
+from ._process import RemoteError
+from ._process_task import WorkerLost
 from ._task import Status, Task, submit, task
 
 __all__ = [

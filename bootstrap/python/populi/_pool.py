@@ -19,7 +19,8 @@ from ._differences import Differences
 from ._folder import Folder
 from ._freezer import Call, Checked, Freezer
 from ._node import RESTART_SECONDS_MAX, Error, Json, Node, say
-from ._process import Process, WorkerLost
+from ._process import Process
+from ._process_task import WorkerLost
 from ._script import initialize
 from ._start import start_of
 from ._statements import SEEDING, Statements
@@ -29,6 +30,8 @@ _T = TypeVar("_T")
 
 # A task that gets its machine sooner is not worth a message.
 _QUIET_WAIT_SECONDS = 2
+# After this time the node is asked for a reason that it has not given by itself.
+_UNEXPLAINED_WAIT_SECONDS = 15
 # How often a process asks whether a machine that was lost is back.
 _RETURN_POLL_SECONDS = 2
 # `submit` waits while the copies of queued arguments take more memory.
@@ -197,7 +200,7 @@ class Pool:
             ready = [
                 one
                 for one, slot in self._processes.items()
-                if slot.is_connected and not one.is_cancelled
+                if slot.is_connected and not one.task.is_cancelled
             ]
             cancelled = []
             while cancels and len(self._pending) > max(0, len(ready) - self._running):
@@ -265,13 +268,13 @@ class Pool:
         failure: Exception | None = None
         snapshot = self._folder.snapshot if self._folder else None
         try:
-            process.submit()
+            process.task.submit()
             if self._await_start(process):
                 self._connect(process)
                 while not self._should_move(process) and self._run_next(process):
                     pass
         except Exception as error:
-            is_harmless = process.is_cancelled or self._may_pass(process, error, snapshot)
+            is_harmless = process.task.is_cancelled or self._may_pass(process, error, snapshot)
             failure = None if is_harmless else error
         try:
             self._retire(process, failure)
@@ -284,11 +287,11 @@ class Pool:
 
     def _await_start(self, process: Process) -> bool:
         """Returns false if the process is not needed any more."""
-        began = needed = time.monotonic()
+        first = began = needed = time.monotonic()
         while True:
             with self._lock:
                 now = time.monotonic()
-                if not process.is_starting:
+                if not process.task.is_starting:
                     return True
                 if self._has_pending():
                     needed = now
@@ -299,7 +302,9 @@ class Pool:
                     self._lock.wait(_QUIET_WAIT_SECONDS)
                     continue
                 self._has_said_why, began = True, now
-            why = process.waits or process.explain()
+            why = process.task.waits
+            if why is None and now - first >= _UNEXPLAINED_WAIT_SECONDS:
+                why = process.task.explain()
             if why is not None and any(pool._is_working() for pool in list(_pools)):
                 why += "; another pool of this program has processes, which its shutdown() ends"
             if why is not None:
@@ -316,13 +321,13 @@ class Pool:
                 process.call(self._initializer, ([], []))
             except BaseException as error:
                 raise BrokenPool(f"the initializer of the pool has failed: {error!r}") from error
-        if not process.is_connected() and not process.is_cancelled:
-            raise process.loss("has ended before its first call")
+        if not process.is_connected() and not process.task.is_cancelled:
+            raise process.task.loss("has ended before its first call")
         with self._lock:
             self._processes[process].is_connected = True
             self._failing_since = None
             if not process.runs_here:
-                self._machines.add(process.machine)
+                self._machines.add(process.task.machine)
         if self._has_lost_state:
             self._warn(
                 "a new process replaces one that has ended, and lacks the globals "
@@ -340,10 +345,14 @@ class Pool:
                 self._folder.replace(snapshot)
                 return True
         # A machine that has taken processes before may be restarting.
-        if not process.was_interrupted and not (self._machines and process.has_never_run):
+        if not process.task.was_interrupted and not (self._machines and process.task.has_never_run):
             return False
         with self._lock:
-            if not self._has_said_why and not self._is_working() and not process.was_interrupted:
+            if (
+                not self._has_said_why
+                and not self._is_working()
+                and not process.task.was_interrupted
+            ):
                 self._has_said_why = True
                 say(f"the pool waits for a machine: {str(error).splitlines()[0]}")
             self._lock.wait_for(lambda: not self._has_pending(), _RETURN_POLL_SECONDS)
@@ -365,7 +374,7 @@ class Pool:
             if slot.awaited:
                 names = " or ".join(sorted(slot.awaited))
                 self._warn(f"calls run on this machine until {names} is back")
-            slot.awaited |= self._machines - {one.machine for one in list(self._processes)}
+            slot.awaited |= self._machines - {one.task.machine for one in list(self._processes)}
             slot.next_poll = slot.next_poll if slot.awaited else float("inf")
         if plan.get("node") not in slot.awaited:
             return False
@@ -376,10 +385,10 @@ class Pool:
         """Returns false when the process takes no more calls."""
         with self._lock:
             self._lock.wait_for(
-                lambda: self._has_pending() or self._is_shut_down or process.has_ended,
+                lambda: self._has_pending() or self._is_shut_down or process.task.has_ended,
                 self._options.idle_seconds,
             )
-            if not self._pending or process.is_cancelled or not process.is_connected():
+            if not self._pending or process.task.is_cancelled or not process.is_connected():
                 return False
             queued = self._take_next()
             if not queued.start():
@@ -405,15 +414,18 @@ class Pool:
             self._running -= 1
             if process.has_delivered:
                 self._note_delivery(process)
-            is_lost = isinstance(failure, WorkerLost) and process.was_interrupted
+            is_lost = isinstance(failure, WorkerLost) and process.task.was_interrupted
             if is_lost and queued.attempts < self._options.retries:
-                say(f"a node was lost or restarted, so a call from {process.machine} begins again")
+                say(
+                    f"a node was lost or restarted, so a call from {process.task.machine} begins "
+                    "again, and may repeat its effects; Executor(retries=0) raises instead"
+                )
                 queued.attempts += 1
                 self._pending.appendleft(queued)
                 self._queued_bytes += queued.call.own_bytes
                 self._lock.notify_all()
                 return False
-        if process.is_cancelled:
+        if process.task.is_cancelled:
             # The caller may start the call again as soon as it hears of the end.
             process.close()
             future.set_exception(futures.CancelledError())
@@ -421,14 +433,16 @@ class Pool:
             future.set_result(result)
         else:
             future.set_exception(failure)
-        return not process.is_cancelled and process.is_connected()
+        return not process.task.is_cancelled and process.is_connected()
 
     def _note_delivery(self, maker: Process) -> None:
         self._deliveries += 1
         is_shared = self._request["folder"].get("isShared")
         for process, slot in self._processes.items():
-            has_same_copy = process is maker or (is_shared and process.machine == maker.machine)
-            if not has_same_copy and process.is_placed:
+            has_same_copy = process is maker or (
+                is_shared and process.task.machine == maker.task.machine
+            )
+            if not has_same_copy and process.task.is_placed:
                 slot.first_missed = slot.first_missed or self._deliveries
 
     def _retire(self, process: Process, failure: Exception | None) -> None:
@@ -440,7 +454,8 @@ class Pool:
             )
             # One that has waited for the GPU of this one would only fail in the same way.
             has_hope = any(
-                slot.is_connected or not one.has_waited for one, slot in self._processes.items()
+                slot.is_connected or not one.task.has_waited
+                for one, slot in self._processes.items()
             )
             failed = self._take_pending() if failure and not has_hope else []
             if isinstance(failure, BrokenPool) and not has_hope:

@@ -175,7 +175,7 @@ def strangers():
     def after_strangers(process):
         call = b"cos\nabort\n(tR."
         with contextlib.ExitStack() as stack:
-            address = ("127.0.0.1", process.port)
+            address = ("127.0.0.1", process.task.port)
             _silent, wrong = (stack.enter_context(socket.create_connection(address)) for _ in "ab")
             wrong.sendall(bytes(32) + struct.pack(">QQ", 1, len(call)) + call)
             with contextlib.suppress(ConnectionResetError):
@@ -291,7 +291,7 @@ def cells():
 
 def lost_machine():
     populi._process._AWAY_SECONDS_MAX = 0.5
-    populi._process._CANCEL_SECONDS_MAX = populi._process._CAUSE_SECONDS_MAX = 0.5
+    populi._process_task._CANCEL_SECONDS_MAX = populi._process_task._CAUSE_SECONDS_MAX = 0.5
     path = Path("lost").absolute()
     path.with_name("small").mkdir()
     os.chdir("small")
