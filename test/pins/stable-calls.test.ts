@@ -27,6 +27,15 @@ const STABLE: readonly (readonly [
   ['POST /v1/tasks/:id/cancel', 'value', { interrupt: true }, TASK],
   ['POST /v1/tasks/:id/wait', 'late', undefined, TASK],
   ['POST /v1/tasks/:id/logs', 'events', { follow: false, tail: null }],
+  ['GET /v1/tasks/:id/explanation', 'value', undefined, ['now']],
+  ['POST /v1/plan', 'value', REQUEST, ['node', 'nodes']],
+  ['POST /v1/tasks/:id/files', 'value', { does: 'get' }, TASK],
+  [
+    'POST /v1/snapshots',
+    'value',
+    { does: 'compare', request: REQUEST, untilUnixMs: 1.5 },
+    ['id', 'warnings'],
+  ],
   ['POST /v1/forward', 'events', { to: '81', port: 4000, socket: '/tmp/calls' }],
 ]
 

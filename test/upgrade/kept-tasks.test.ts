@@ -68,4 +68,13 @@ describe.each(SINCE_0_3)('3 real nodes: a laptop, its keeper and a worker of ver
   it('a task that waited at the keeper has its files and its secret', () => expectResult('kept'))
   it('a task that waited on the laptop has its snapshot and its secret', () => expectResult('snapshot'))
   it('a task that today’s version has handed to the old keeper has both', () => expectResult('mixed'))
+
+  it('a task that an old machine hands to today’s keeper has its files', async () => {
+    await mkdir(pathOf('old'))
+    await writeFile(pathOf('old', 'config'), 'submitted')
+    const options = ['--keeper', 'desk', '--on', 'desk', '--files']
+    const id = await attic.cli(['submit', ...options, '--', 'cp', 'config', 'result'], '', pathOf('old'))
+    await attic.cli(['wait', id.trim()])
+    expect(await readFile(pathOf('old', 'result'), 'utf8')).toBe('submitted')
+  })
 })

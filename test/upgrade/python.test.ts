@@ -1,10 +1,12 @@
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
+import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { PYTHON, pathWithProgram } from '../../bootstrap/python/environment.ts'
-import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { RELEASES, SINCE_0_3 } from '../../bootstrap/released/releases.ts'
+import { untilConnected } from '../e2e/support/conditions.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
 const hasPython = existsSync(PYTHON)
@@ -35,5 +37,41 @@ it.runIf(hasPython).each(RELEASES.filter(({ version }) => version.startsWith('0.
     expect(await saidWith(TODAY)).toMatch(
       /^control.older_node .* still runs version 0\.2\..* with `populi up`\n$/,
     )
+  },
+)
+
+const POOL = `import populi, pathlib
+with populi.Executor(1, on="attic", files=True) as pool:
+    pool.submit(pathlib.Path("made").touch).result()
+    print(pathlib.Path("made").exists())
+pathlib.Path("made").unlink()`
+
+it.runIf(hasPython).each(SINCE_0_3)(
+  '2 real nodes of version $version: the files of a call come with its result once the submitter is updated',
+  async (release) => {
+    const released = await ReleasedMachines.of(release)
+    onTestFinished(() => released.end())
+    const [desk, attic] = [released.add('desk'), released.add('attic')]
+    await formMesh(desk, [attic], () => undefined)
+    const cwd = mkdtempSync(join(released.folder, 'project-'))
+    const env = {
+      ...process.env,
+      PATH: await pathWithProgram(join(released.folder, 'bin'), TODAY),
+      PYTHONPATH: join(import.meta.dirname, '../../bootstrap/python'),
+      POPULI_DATA_DIR: desk.dataDir,
+    }
+    const run = async () => {
+      await untilConnected([desk, attic])
+      return promisify(execFile)(PYTHON, ['-B', '-c', POOL], { env, cwd })
+    }
+
+    expect(await run()).toEqual({
+      stdout: 'False\n',
+      stderr: expect.stringContaining('older than version 0.4'),
+    })
+    await desk.end('SIGTERM')
+    desk.install(TODAY)
+    await desk.up()
+    expect((await run()).stdout).toBe('True\n')
   },
 )

@@ -5,13 +5,13 @@ const TOOLS: Readonly<Record<string, string>> = {
   ...{ tasks: 'tasks', task: 'task', wait: 'wait', cancel: 'cancel' },
 }
 const ARGUMENT =
-  /(?<![\w-]|`populi [^`]*)--(files|with|on|gpus|min-vram|cores|memory|image|env|timeout|name)\b(?!-)(?: ([^`]+)(?=`))?/g
+  /(?<![\w-]|`populi\s[^`]*)--(files|with|on|gpus|min-vram|cores|memory|image|env|timeout|name)\b(?!-)(?: ([^`]+)(?=`))?/g
 
 export const withToolNames = (text: string): string =>
   text
     .replace(/`populi files \S+ --get`/g, 'the tool `files`')
     .replace(/`populi cp [^`]*`/g, 'a command that copies it into the folder')
-    .replace(/`populi (\w+)[^`]*`/g, (all, name: string) =>
+    .replace(/`populi\s(\w+)[^`]*`/g, (all, name: string) =>
       Object.hasOwn(TOOLS, name) ? `the tool \`${TOOLS[name]}\`` : all,
     )
     .replace(ARGUMENT, (_, name: string, value: string | undefined, at: number, all: string) => {
