@@ -280,7 +280,7 @@ export const OPERATIONS = {
       from: sourceSchema,
       /** The files are those of this attempt, and not the result of the task. */
       earlierAttempt: z.number().optional(),
-      /** The command still runs, and its later results may replace these. */
+      /** The command still runs, and its later results may replace these. `false`: it runs in a pool, and they do not. */
       isInterim: z.boolean().optional(),
       /** Whether later tasks see the files. By default they see only the result of a task. */
       isLayer: z.boolean().optional(),

@@ -70,6 +70,12 @@ export class Downloads {
   /** Downloads what the copy of a pool has not delivered yet. */
   private async bringNew(request: HomeRequest, running: Running): Promise<Home> {
     const { task, partOf = task, folder, from, label } = request
+    // After the last download, the worker may move files away, which a repetition would take for deleted.
+    const isLast = request.isInterim === undefined
+    const id = isLast ? hashedName(request.execution) : randomUUID()
+    const done =
+      isLast && this.store.log.ofTasks(folder, [[Number(task), Number(task)]]).find((one) => one.id === id)
+    if (done) return done.home
     const since = this.store.has(partOf) ? this.folders.of({ task: partOf }).tree.snapshot.since : 0
     const newIn = ({ placed: { entries }, deleted, about }: Told) => {
       // A shared copy that all have left is filled anew.
@@ -79,7 +85,7 @@ export class Downloads {
     }
     const staging = stagingIn(folder, task)
     const came = newIn(await pull(from, staging, label, running, (told) => newIn(told).entries))
-    const facts = { ...this.describe(request, randomUUID(), came, came.delivered), poolCopy: came.poolCopy }
+    const facts = { ...this.describe(request, id, came, came.delivered), poolCopy: came.poolCopy }
     if (came.entries.length + came.deleted.length > 0)
       return this.accept(request, facts, staging, came, 'placed')
     staging.remove()
