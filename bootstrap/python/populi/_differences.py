@@ -12,12 +12,14 @@ import sys
 import sysconfig
 from collections.abc import Callable, Iterator
 from pathlib import Path, PurePath
-from types import CodeType, FunctionType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from ._arrays import is_tensor
+from ._freezer import Call
 from ._node import Json
 from ._pickler import Pickler, codes_in, globals_of, is_script, texts_in
+from ._script import namespace
 from ._worker import Doubts, is_literal
 
 _LIBRARIES = (sysconfig.get_path("stdlib"), os.path.dirname(__file__))
@@ -146,6 +148,24 @@ class Differences:
         for text in texts_in(code) if self._runs_in_home and words & _FILE_FUNCTIONS else ():
             if os.path.exists(text.partition("/")[0]) or text.startswith("*"):
                 self._warn(f"{text} in a call is not in your folder without Executor(files=True)")
+
+    def inspect_settings(
+        self, settings: dict[str, str], call: Call, initializer: Call | None
+    ) -> None:
+        """An initializer that uses the same module is trusted to make the setting again."""
+
+        def uses(work: Call | None, name: str) -> bool:
+            return work is not None and any(one.key == f"__main__:{name}" for one in work.versions)
+
+        for setting, name in settings.copy().items():
+            value = namespace().get(name)
+            module = sys.modules.get(value.__module__) if isinstance(value, type) else value
+            if not isinstance(module, ModuleType) or module.__name__ in ("os", "sys"):
+                continue
+            is_used = uses(call, name) or module.__name__ in self._literals
+            is_doubted = setting.partition(".")[2] in self._literals.get(module.__name__, ())
+            if is_used and not (is_doubted or is_script(vars(module)) or uses(initializer, name)):
+                self._warn(f"`{setting}` here does not reach the processes; use an initializer")
 
     def doubts(self) -> Doubts:
         """Only the process can tell whether these matter: an initializer may have set them."""

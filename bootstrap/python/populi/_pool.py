@@ -148,6 +148,7 @@ class Pool:
             future.set_exception(error)
             return future
         queued = _Queued(future, call, self._differences.doubts(), self._deliveries)
+        self._differences.inspect_settings(self._statements.settings, call, self._initializer)
         with self._lock:
             # A callback that submits runs in the thread that would have to make room.
             while not self._has_room(call) and threading.current_thread() not in self._threads:

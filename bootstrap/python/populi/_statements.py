@@ -19,6 +19,7 @@ from ._script import namespace
 
 _CACHED_SOURCES_MAX = 64
 _SEEDING = re.compile(r"\bseed|_seed|set_default_dtype|set_grad_enabled|set_config|seterr")
+_SETTER = re.compile(r"\.(set_|use|register|update|enable|disable)\w*$")
 SEEDING = "(seeding)"
 """Stands for the generators and settings of libraries."""
 
@@ -31,6 +32,8 @@ class _Write(NamedTuple):
     function: str
     loop: range
     """The lines of the outermost loop around it."""
+    setting: str = ""
+    """Such as `pd.set_option` or `config.RATE`, if it looks like one."""
 
 
 def _root_of(node: ast.expr) -> Iterator[str]:
@@ -50,13 +53,16 @@ def _writes_below(parent: ast.AST, function: str, loop: range, is_plain: bool) -
         elif isinstance(node, ast.Assign | ast.AnnAssign) and node.value is not None:
             for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
                 is_whole = not any(isinstance(one, ast.Load) for one in ast.walk(target))
+                setting = "" if is_whole else ast.unparse(target)
                 for name in _root_of(target):
-                    yield _Write(name, line, is_plain and is_whole, function, loop)
+                    yield _Write(name, line, is_plain and is_whole, function, loop, setting)
         elif isinstance(node, ast.Expr) and isinstance(node.value, ast.Call):
             called = node.value.func
             names = [*_root_of(called)] if isinstance(called, ast.Attribute) else []
-            names += [SEEDING] if _SEEDING.search(ast.unparse(called)) else []
-            yield from (_Write(name, line, False, function, loop) for name in names)
+            text = ast.unparse(called)
+            names += [SEEDING] if _SEEDING.search(text) else []
+            setting = text if _SETTER.search(text) and SEEDING not in names else ""
+            yield from (_Write(name, line, False, function, loop, setting) for name in names)
         elif isinstance(node, ast.For | ast.While):
             lines = loop or range(node.lineno, line + 1)
             yield _Write("(loop)", line, False, function, lines)
@@ -90,13 +96,19 @@ class Statements:
         self._cells: int | None = None
         # Where the script, or the newest cell, was at the last call.
         self._line = 0
+        self.settings: dict[str, str] = {}
+        """The settings that the script may have made so far, each with its global."""
         self._lines: dict[CodeType, int] = {}
 
     def since_last_call(self) -> dict[str, bool]:
         """The globals that may have been written, each with whether it was certainly assigned."""
         # IPython's history of inputs.
         cells = namespace().get("_ih", ())
-        is_first, known, self._cells = self._cells is None, self._cells or len(cells), len(cells)
+        is_first, known = (
+            self._cells is None,
+            1 if self._cells is None else self._cells or len(cells),
+        )
+        self._cells = len(cells)
         writes: list[_Write] = []
         for source in cells[known - 1 : -1]:
             writes += _between(source, "<module>", self._line, sys.maxsize)
@@ -125,5 +137,6 @@ class Statements:
             self._line = max(self._line, top[1])
         elif is_first:
             self._line = sys.maxsize
+        self.settings |= {one.setting: one.name for one in writes if one.setting}
         writes.sort(key=lambda one: one.is_certain)
         return {} if is_first else {one.name: one.is_certain for one in writes}

@@ -887,3 +887,13 @@ while len(pids) < 2:
 call(Path("made").write_text, "text")
 while all(list(pool.map(os.path.exists, ["made"] * 8))):
     pass
+
+# %% a setting of a library [says `np.set_printoptions` here does not reach]
+import numpy as np
+
+np.set_printoptions(precision=2)
+call(lambda: str(np.ones(1) / 3))
+
+# %% a function of a module is replaced [says `random.random` here does not reach]
+random.random = int
+call(lambda: random.random())
