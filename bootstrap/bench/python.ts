@@ -36,6 +36,8 @@ export async function reportPython(bench: Bench): Promise<Report> {
     warmCall: rounded(ours.warmCallMs / peer.warmCallMs),
   }
   say(`Dask    ${line(peer)}`)
-  say(`ratio   ${ratio.time} for all calls (goal: at most 0.6), ${ratio.warmCall} for one (goal: at most 0.2)`)
+  say(
+    `ratio   ${ratio.time} for all calls (goal: at most 0.6), ${ratio.warmCall} for one (goal: at most 0.2)`,
+  )
   return { ours, peer, ratio }
 }

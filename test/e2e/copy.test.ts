@@ -127,6 +127,6 @@ it('2 nodes: the files of a cancelled task wait until they are brought home or d
   const unwanted = await cancelledTask()
   await desk.cli(['files', unwanted, '--delete'])
   expect(await desk.cli(['files', '--on', 'attic', '--delete'])).toMatch(
-    /^attic has deleted 1 folder .*\nattic keeps no files of tasks\.\nThere is space/,
+    /^attic has deleted 1 folder, and freed .*\nattic keeps no files of tasks\.\nThere is space/,
   )
 })
