@@ -28,6 +28,10 @@ from typing import Any, NoReturn
 
 OLDEST = (2, 40)
 FIRST_WITH_TOKEN = (2, 52)
+# Ray gives its agents 15 s, with no setting (its issue 65983). That is too little
+# for the first start in a new environment on a busy machine.
+STARTS_MAX = 3
+TOO_SLOW = b"timed out during startup"
 
 # No option of Ray switches these two servers off. The API server contacts the metadata
 # addresses of clouds even without usage statistics, and the other one takes port 10001.
@@ -118,6 +122,15 @@ def processes_of(session: int) -> dict[int, str]:
     return found
 
 
+def kill_session(session: int) -> None:
+    # "ray stop" would end every Ray of this account.
+    while processes := processes_of(session):
+        for pid in processes:
+            with contextlib.suppress(OSError):
+                os.kill(pid, signal.SIGKILL)
+        time.sleep(0.02)
+
+
 def show_end_of(*path: str) -> None:
     with contextlib.suppress(OSError), open(os.path.join(FOLDER, *path), "rb") as file:
         sys.stderr.buffer.writelines(file.readlines()[-20:])
@@ -142,30 +155,36 @@ def ray_node(address: str, *role: str) -> Iterator[int]:
             raise PermissionError("it belongs to another account")
     except OSError as error:
         fail(f"Ray cannot use {FOLDER} ({error}); name another place in RAY_TMPDIR")
-    with open(os.path.join(FOLDER, "start.log"), "ab") as log:
-        start = subprocess.Popen(
-            [sys.executable, "-c", RAY_PROGRAM, "start", *options],
-            stdin=subprocess.DEVNULL,
-            stdout=log,
-            stderr=log,
-            env=variables_of_ray(),
-            start_new_session=True,
-        )
+    session, has_failed = None, False
     try:
-        if start.wait() != 0:
+        for attempt in range(1, STARTS_MAX + 1):
+            with open(os.path.join(FOLDER, "start.log"), "w+b") as log:
+                start = subprocess.Popen(
+                    [sys.executable, "-c", RAY_PROGRAM, "start", *options],
+                    stdin=subprocess.DEVNULL,
+                    stdout=log,
+                    stderr=log,
+                    env=variables_of_ray(),
+                    start_new_session=True,
+                )
+                session = start.pid
+                has_failed = start.wait() != 0
+                log.seek(0)
+                if not has_failed or TOO_SLOW not in log.read():
+                    break
+            if attempt < STARTS_MAX:
+                say("Ray took too long to start, and is started again")
+                kill_session(session)
+        if has_failed:
             show_end_of("start.log")
             logs = f"{SETTINGS['node']} keeps its logs in {FOLDER}"
             fail(f"Ray did not start; the lines above say why, and {logs}")
-        yield start.pid
+        yield session
     finally:
         on_signals(signal.SIG_IGN)
-        # "ray stop" would end every Ray of this account.
-        while processes := processes_of(start.pid):
-            for pid in processes:
-                with contextlib.suppress(OSError):
-                    os.kill(pid, signal.SIGKILL)
-            time.sleep(0.02)
-        if not start.returncode:
+        if session is not None:
+            kill_session(session)
+        if not has_failed:
             shutil.rmtree(FOLDER, ignore_errors=True)
 
 

@@ -6,6 +6,7 @@ import { cp, mkdir, mkdtemp, readdir, readFile, readlink, rm, writeFile } from '
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -99,9 +100,11 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
   async function runUntilStopped() {
     const child = desk.start(['run', ...ON_BOTH, '--', PYTHON, 'ranks.py', 'wait'], project)
     const ended = once(child, 'close')
-    child.stderr.resume()
+    const errors = text(child.stderr)
     const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
-    expect(JSON.parse(String((await lines.next()).value))).toEqual(REPORT)
+    const first = await lines.next()
+    if (first.done) throw new Error(await errors)
+    expect(JSON.parse(first.value)).toEqual(REPORT)
     for (const host of [head, other]) expect((await rayProcessesOn(host)).join()).toContain('raylet')
     return { child, lines, ended }
   }
@@ -214,6 +217,21 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
 
     const [, logs = ''] = /desk keeps its logs in (\S+)/.exec(err) ?? []
     expect(await readFile(join(logs, 'start.log'), 'utf8')).toContain('no start')
+  })
+
+  it('a Ray that times out during its start gets three tries', async () => {
+    await mkdir(join(project, 'slow'))
+    await writeFile(
+      join(project, 'slow/ray.py'),
+      'raise Exception("The current node timed out during startup.")',
+    )
+    const { err } = await populi('run', ...ON_BOTH, '--env', 'PYTHONPATH=slow', '--', PYTHON, 'ranks.py')
+
+    expect(err.match(/is started again|did not start/g)).toEqual([
+      'is started again',
+      'is started again',
+      'did not start',
+    ])
   })
 
   it('a missing Ray, an old one and two different ones are each named', async () => {
