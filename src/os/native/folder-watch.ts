@@ -2,7 +2,7 @@
  * Names what has changed in some folders, with inotify(7). `fs.watch` cannot do this: it reports neither a write through `mmap` nor
  * an overflow of the kernel's queue, and cannot be asked for all events so far.
  */
-import { closeSync, constants, readSync } from 'node:fs'
+import { closeSync, constants, readFileSync, readSync } from 'node:fs'
 import koffi from 'koffi'
 
 /** As in sys/inotify.h: IN_MODIFY, IN_ATTRIB, IN_CLOSE_WRITE, IN_MOVED_FROM, IN_MOVED_TO, IN_CREATE and IN_DELETE. */
@@ -11,16 +11,31 @@ const CHANGED = 0x3ce
 const GONE = 0xc00
 /** IN_UNMOUNT, IN_Q_OVERFLOW and IN_IGNORED, which need no subscription. */
 const LOST = 0xe000
+const IN_IGNORED = 0x8000
+const IN_DONT_FOLLOW = 0x2000000
 const IN_CLOEXEC = 0x80000
 const HEADER_BYTES = 16
 const BUFFER_BYTES = 16_384
 
 let calls: { init(flags: number): number; add(file: number, path: string, mask: number): number } | undefined
 
+/** How many more files this process may watch. */
+let freeWatches = 0
+
+/** The other programs of the account keep half of its watches. */
+function readOwnWatches(): number {
+  try {
+    return Number(readFileSync('/proc/sys/fs/inotify/max_user_watches', 'utf8')) / 2
+  } catch {
+    return 0
+  }
+}
+
 export class FolderWatch {
   private readonly file: number
   private readonly root: string
   private readonly prefixes = new Map<number, string>()
+  private readonly files = new Map<number, string>()
   private readonly buffer = Buffer.allocUnsafe(BUFFER_BYTES)
   private isComplete = true
 
@@ -32,6 +47,7 @@ export class FolderWatch {
   /** @returns `undefined` on a system without inotify, and when the account has used up its instances. */
   static open(root: string): FolderWatch | undefined {
     if (process.platform !== 'linux') return undefined
+    if (calls === undefined) freeWatches = readOwnWatches()
     calls ??= {
       init: koffi.load(null).func('inotify_init1', 'int', ['int']),
       add: koffi.load(null).func('inotify_add_watch', 'int', ['int', 'str', 'uint']),
@@ -47,6 +63,21 @@ export class FolderWatch {
     else this.prefixes.set(watch, folder && `${folder}/`)
   }
 
+  /**
+   * The watch of a folder misses a write through a hard link elsewhere, so files need their own.
+   * @returns false if too few watches are left.
+   */
+  addFiles(paths: readonly string[]): boolean {
+    if (paths.length > freeWatches) return false
+    for (const path of paths) {
+      const watch = calls?.add(this.file, `${this.root}/${path}`, CHANGED | IN_DONT_FOLLOW) ?? -1
+      if (watch < 0) return false
+      if (!this.files.has(watch)) freeWatches -= 1
+      this.files.set(watch, path)
+    }
+    return true
+  }
+
   /** @returns the paths that have changed since the last call, or `undefined` from the moment when any may have been missed. */
   read(): Set<string> | undefined {
     const { buffer } = this
@@ -55,9 +86,8 @@ export class FolderWatch {
       for (let at = 0; at < bytes; ) {
         const end = at + HEADER_BYTES + buffer.readUInt32LE(at + 12)
         const name = buffer.toString('utf8', at + HEADER_BYTES, end).replace(/\0+$/, '')
-        if ((buffer.readUInt32LE(at + 4) & (GONE | LOST)) !== 0 || name.includes('\uFFFD'))
-          this.isComplete = false
-        else if (name !== '') paths.add(this.prefixes.get(buffer.readInt32LE(at)) + name)
+        const path = this.interpret(buffer.readInt32LE(at), buffer.readUInt32LE(at + 4), name)
+        if (path !== undefined) paths.add(path)
         at = end
       }
     return this.isComplete ? paths : undefined
@@ -65,6 +95,18 @@ export class FolderWatch {
 
   close(): void {
     closeSync(this.file)
+    freeWatches += this.files.size
+  }
+
+  /** @returns the path that an event is about. */
+  private interpret(watch: number, mask: number, name: string): string | undefined {
+    const file = this.files.get(watch)
+    if (file !== undefined) {
+      if ((mask & IN_IGNORED) !== 0 && this.files.delete(watch)) freeWatches += 1
+      return file
+    }
+    if ((mask & (GONE | LOST)) !== 0 || name.includes('\uFFFD')) this.isComplete = false
+    return name === '' ? undefined : this.prefixes.get(watch) + name
   }
 
   private fill(): number {

@@ -112,6 +112,14 @@ test.each<[string, (copy: string) => void]>([
     },
   ],
   [
+    'through a hard link outside the copy, which is gone again',
+    (copy) => {
+      linkSync(join(copy, 'in/file'), `${copy}-link`)
+      appendFileSync(`${copy}-link`, ' more')
+      rmSync(`${copy}-link`)
+    },
+  ],
+  [
     'in a folder that it has made anew',
     (copy) => {
       rmSync(join(copy, 'in'), { recursive: true })
@@ -171,23 +179,30 @@ test('a folder of results that the user has deleted hides no later result in it'
   expect([read(folder, 'runs/new'), existsSync(join(folder, 'runs/old'))]).toEqual(['new', false])
 })
 
-test('results are older than an edit that their `make` has not seen, at home and on other workers', async () => {
-  const mesh = new Household()
-  const byAge = (folder: string) =>
-    execFileSync('ls', ['-rt', 'src', 'object', 'app'], { cwd: folder, encoding: 'utf8' })
-  write(mesh.folder, { Makefile: '', src: '1' })
-  const first = await mesh.begin('attic', await mesh.submit())
-  write(mesh.folder, { src: '22' })
-  write(first.folder, { object: '1', app: '1' })
-  const now = Date.now() / 1000
-  for (const [at, path] of [`${mesh.folder}/src`, `${first.folder}/object`, `${first.folder}/app`].entries())
-    utimesSync(path, now, now + 60 * at)
-  await mesh.end(first)
-  await mesh.fetch(first)
+test.each(['Makefile', 'Makefile.linux', 'Rakefile', 'ops/kernel.cu'])(
+  'beside %s, results are older than an edit that their build has not seen, at home and on other workers',
+  async (name) => {
+    const mesh = new Household()
+    const byAge = (folder: string) =>
+      execFileSync('ls', ['-rt', 'src', 'object', 'app'], { cwd: folder, encoding: 'utf8' })
+    write(mesh.folder, { [name]: '', src: '1' })
+    const first = await mesh.begin('attic', await mesh.submit())
+    write(mesh.folder, { src: '22' })
+    write(first.folder, { object: '1', app: '1' })
+    const now = Date.now() / 1000
+    for (const [at, path] of [
+      `${mesh.folder}/src`,
+      `${first.folder}/object`,
+      `${first.folder}/app`,
+    ].entries())
+      utimesSync(path, now, now + 60 * at)
+    await mesh.end(first)
+    await mesh.fetch(first)
 
-  expect(byAge(mesh.folder)).toBe('object\napp\nsrc\n')
-  expect(byAge((await mesh.begin('nas', await mesh.submit())).folder)).toBe('object\napp\nsrc\n')
-})
+    expect(byAge(mesh.folder)).toBe('object\napp\nsrc\n')
+    expect(byAge((await mesh.begin('nas', await mesh.submit())).folder)).toBe('object\napp\nsrc\n')
+  },
+)
 
 test.each([
   ['appended to', 'header\nold\nby hand\n', 'header\nold\nby hand\nfirst\n'],

@@ -10,6 +10,7 @@ import { FolderWatch } from '../../../../os/native/index.ts'
 import {
   type Entry,
   foldersAbove,
+  isFile,
   isMachineFolder,
   isOptional,
   nameOf,
@@ -105,7 +106,9 @@ export class CopyRecord {
     )
     if (this.watched.size + folders.length > LIMITS.watchedPathsMax) return this.unwatch()
     this.watch ??= FolderWatch.open(folder)
-    if (this.watch === undefined) return
+    const { all, lacking } = this
+    const files = entries.flatMap((entry) => (isFile(entry) && !lacking.has(entry.path) ? entry.path : []))
+    if (!this.watch?.addFiles(files)) return this.unwatch()
     for (const path of folders) {
       this.watch.add(path)
       this.watched.add(path)
@@ -114,7 +117,7 @@ export class CopyRecord {
     for (const path of this.watch.read() ?? []) this.doubted.add(path)
     // Folders of this machine are not watched, and a marker such as `CACHEDIR.TAG` decides about its neighbours.
     for (const path of this.doubted)
-      if (this.all.has(path) ? !isMachineFolder([nameOf(path)]) : !statIfExists(`${folder}/${path}`))
+      if (all.has(path) ? !isMachineFolder([nameOf(path)]) : !statIfExists(`${folder}/${path}`))
         this.doubted.delete(path)
   }
 

@@ -33,7 +33,9 @@ const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
 /** Notebooks, editors and logging write these all the time. */
 const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$/
 const EDITS_NAMED_MAX = 3
-const BUILD_FILE = /(^|\/)((gnu)?makefile|snakefile|cmakelists\.txt|meson\.build)$|\.(mk|smk|ninja)$/i
+/** The files of tools that rebuild only what is older than its sources. */
+const BUILD_FILE =
+  /(^|\/)(((gnu)?make|snake|rake|task|jam)file(\.[\w.-]+)?|cmakelists\.txt|meson\.build|cargo\.toml|(pom|build)\.xml|tsconfig\.json)$|\.(mk|make?|smk|ninja|pyx|csproj|c|cc|cpp|cu|f90)$/i
 
 type GitAnswer = Awaited<ReturnType<typeof gitViewOf>>
 
