@@ -20,6 +20,7 @@ from ._freezer import Call
 from ._node import Json
 from ._pickler import Pickler, codes_in, globals_of, is_script, texts_in
 from ._script import namespace
+from ._statements import module_of
 from ._worker import Doubts, is_literal
 
 _LIBRARIES = (sysconfig.get_path("stdlib"), os.path.dirname(__file__))
@@ -87,6 +88,7 @@ class Differences:
         self._cwd = os.getcwd()
         self._warn = warn
         self._variables: set[str] = set()
+        self._paths: set[str] = set()
         self._literals: dict[str, dict[str, object]] = {}
         self._modules: set[str] = set()
         self._module_count = 0
@@ -102,6 +104,8 @@ class Differences:
             )
         for name in pickler.filled_caches:
             self._warn(f"the cache of {name} is not sent, so each process computes its values anew")
+        if pickler.has_copied_view:
+            self._warn("a global view of an array arrives as a copy; slice the array in the call")
         if any(map(is_tensor, pickler.kinds)):
             tensors = (one for _, one in pickler.memo.copy().values() if is_tensor(type(one)))
             if any(one.grad_fn is not None for one in tensors):
@@ -148,24 +152,35 @@ class Differences:
         for text in texts_in(code) if self._runs_in_home and words & _FILE_FUNCTIONS else ():
             if os.path.exists(text.partition("/")[0]) or text.startswith("*"):
                 self._warn(f"{text} in a call is not in your folder without Executor(files=True)")
+            elif not text.startswith("/"):
+                self._paths.add(text)
 
     def inspect_settings(
-        self, settings: dict[str, str], call: Call, initializer: Call | None
+        self, settings: dict[str, ModuleType], call: Call, initializer: Call | None
     ) -> None:
-        """An initializer that uses the same module is trusted to make the setting again."""
+        """An initializer that uses the same package is trusted to make the setting again."""
 
-        def uses(work: Call | None, name: str) -> bool:
-            return work is not None and any(one.key == f"__main__:{name}" for one in work.versions)
+        def packages(work: Call | None) -> set[str]:
+            keys = [one.key for one in work.versions] if work else []
+            values = [namespace().get(key.removeprefix("__main__:")) for key in keys]
+            names = {one.__name__ for one in map(module_of, values) if one}
+            # The modules of the project pass on what they import.
+            for own in names & self._literals.keys():
+                imported = map(module_of, list(vars(sys.modules[own]).values()))
+                names |= {one.__name__ for one in imported if one}
+            return {name.partition(".")[0] for name in names}
 
-        for setting, name in settings.copy().items():
-            value = namespace().get(name)
-            module = sys.modules.get(value.__module__) if isinstance(value, type) else value
-            if not isinstance(module, ModuleType) or module.__name__ in ("os", "sys"):
+        for setting, module in settings.copy().items():
+            name, package = module.__name__, module.__name__.partition(".")[0]
+            is_doubted = setting.partition(".")[2] in self._literals.get(name, ())
+            if is_doubted or name in ("os", "sys") or is_script(vars(module)):
                 continue
-            is_used = uses(call, name) or module.__name__ in self._literals
-            is_doubted = setting.partition(".")[2] in self._literals.get(module.__name__, ())
-            if is_used and not (is_doubted or is_script(vars(module)) or uses(initializer, name)):
+            is_used = name in self._literals or setting == "exec" or package in packages(call)
+            if is_used and package not in packages(initializer):
                 self._warn(f"`{setting}` here does not reach the processes; use an initializer")
+
+    def is_own(self, file: object) -> bool:
+        return _is_own(file, self._roots)
 
     def doubts(self) -> Doubts:
         """Only the process can tell whether these matter: an initializer may have set them."""
@@ -179,7 +194,8 @@ class Differences:
                     self._read_module(name, object.__getattribute__(modules[name], "__dict__"))
             self._modules, self._module_count = set(modules), len(modules)
         variables = [name for name in self._variables.copy() if name in os.environ]
-        return variables, list(self._changed_literals())
+        paths = list(self._paths) if self._runs_in_home else None
+        return variables, list(self._changed_literals()), paths
 
     def _read_module(self, name: str, names: dict[str, Any]) -> None:
         if is_script(names) or not _is_own(names.get("__file__"), self._roots):

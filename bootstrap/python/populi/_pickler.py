@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 import cloudpickle
 
 from . import _script
-from ._arrays import reduce_array
+from ._arrays import is_copied_view, reduce_array
 from ._blocks import Blocks, Frozen
 
 _CACHED_CODES_MAX = 16384
@@ -137,6 +137,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         self.frozen = frozen
         self.needs: list[Variable] = []
         self.filled_caches: list[str] = []
+        self.has_copied_view = False
         self.kinds: set[type] = set()
         """The types of all objects, except the simplest."""
         self.definitions: list[type | FunctionType] = []
@@ -164,6 +165,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return kind, (), None, None, iter(list(value.items()))
         if not self._is_call and (array := reduce_array(value, self._blocks.arrays)):
             return array
+        self.has_copied_view |= not self._is_call and is_copied_view(value)
         if value is dataclasses.MISSING:
             return _script.imported, ("dataclasses", "MISSING")
         if kind in _LOCKS and not self._is_call:

@@ -112,7 +112,7 @@ class Pool:
         folder = request.get("folder")
         self._folder = Folder(node, request, self._warn) if folder else None
         self._differences = Differences(request, self._warn)
-        self._statements = Statements()
+        self._statements = Statements(self._differences.is_own)
         self._freezer = Freezer(self._differences.inspect)
         # As with a fork, processes begin with the state at the first call.
         self._start: Json = {}
@@ -319,7 +319,7 @@ class Pool:
         process.connect()
         if self._initializer is not None:
             try:
-                process.call(self._initializer, ([], []))
+                process.call(self._initializer, ([], [], None))
             except BaseException as error:
                 raise BrokenPool(f"the initializer of the pool has failed: {error!r}") from error
         if not process.is_connected() and not process.task.is_cancelled:

@@ -6,14 +6,15 @@
 from __future__ import annotations
 
 import ast
+import builtins
 import functools
 import linecache
 import re
 import sys
 import threading
-from collections.abc import Iterator
-from types import CodeType, FrameType
-from typing import NamedTuple
+from collections.abc import Callable, Iterator
+from types import CodeType, FrameType, FunctionType, ModuleType
+from typing import Any, NamedTuple
 
 from ._script import namespace
 
@@ -34,6 +35,15 @@ class _Write(NamedTuple):
     """The lines of the outermost loop around it."""
     setting: str = ""
     """Such as `pd.set_option` or `config.RATE`, if it looks like one."""
+    called: str = ""
+    """The statement only calls a function of this name, whose own writes then count."""
+
+
+def module_of(value: object) -> ModuleType | None:
+    """The module that a global is, or in which it was defined."""
+    if isinstance(value, type | FunctionType):
+        value = sys.modules.get(value.__module__)
+    return value if isinstance(value, ModuleType) else None
 
 
 def _root_of(node: ast.expr) -> Iterator[str]:
@@ -45,11 +55,34 @@ def _root_of(node: ast.expr) -> Iterator[str]:
         yield from (name for one in node.elts for name in _root_of(one))
 
 
+def _locals_of(function: ast.AST) -> set[str]:
+    nodes = list(ast.walk(function))
+    names = {one.id for one in nodes if isinstance(one, ast.Name) and type(one.ctx) is ast.Store}
+    names |= {one.arg for one in nodes if isinstance(one, ast.arg)}
+    return names - {name for one in nodes if isinstance(one, ast.Global) for name in one.names}
+
+
+def _calls_in(node: ast.AST) -> Iterator[ast.Call]:
+    if isinstance(node, ast.Call):
+        yield node
+    for child in ast.iter_child_nodes(node):
+        if not isinstance(child, ast.stmt | ast.Lambda):
+            yield from _calls_in(child)
+
+
 def _writes_below(parent: ast.AST, function: str, loop: range, is_plain: bool) -> Iterator[_Write]:
     for node in ast.iter_child_nodes(parent):
         line = getattr(node, "end_lineno", 0)
+        for call in _calls_in(node) if isinstance(node, ast.stmt) else ():
+            root, last = next(_root_of(call.func), ""), ast.unparse(call.func).rpartition(".")[2]
+            yield _Write(root, call.end_lineno or line, False, function, loop, called=last)
+            for name in _root_of(call.args[0]) if last == "setattr" and call.args else ():
+                yield _Write(name, line, False, function, loop, f"setattr({name}, …)")
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
-            yield from _writes_below(node, node.name, range(0), False)
+            own, local = _writes_below(node, node.name, range(0), False), _locals_of(node)
+            yield from (one for one in own if one.called or one.name not in local)
+            if node.name in ("__init__", "__post_init__"):
+                yield _Write("", line, False, function, range(0), called=node.name)
         elif isinstance(node, ast.Assign | ast.AnnAssign) and node.value is not None:
             for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
                 is_whole = not any(isinstance(one, ast.Load) for one in ast.walk(target))
@@ -81,6 +114,14 @@ def _writes_in(source: str) -> list[_Write]:
         return []
 
 
+def _writes_of(function: str, sources: list[str]) -> list[_Write]:
+    """Those of its newest definition. Methods are known only by their names."""
+    for source in reversed(sources):
+        if f"def {function}(" in source or f"class {function}" in source:
+            return [one for one in _writes_in(source) if one.function == function]
+    return []
+
+
 @functools.lru_cache(_CACHED_SOURCES_MAX)
 def _source_of(filename: str) -> str:
     return "".join(linecache.getlines(filename))
@@ -92,12 +133,14 @@ def _between(source: str, function: str, last: int, now: int) -> list[_Write]:
 
 
 class Statements:
-    def __init__(self) -> None:
+    def __init__(self, is_own: Callable[[object], bool]) -> None:
+        """`is_own` tells the files of the project from those of libraries."""
+        self._is_own = is_own
         self._cells: int | None = None
         # Where the script, or the newest cell, was at the last call.
         self._line = 0
-        self.settings: dict[str, str] = {}
-        """The settings that the script may have made so far, each with its global."""
+        self.settings: dict[str, ModuleType] = {}
+        """The settings that the script may have made so far, each with its module."""
         self._lines: dict[CodeType, int] = {}
 
     def since_last_call(self) -> dict[str, bool]:
@@ -125,8 +168,7 @@ class Statements:
             code, line = one_frame.f_code, one_frame.f_lineno or 0
             source, last = _source_of(code.co_filename), lines.get(code, 0)
             if code.co_name != "<module>":
-                found = _between(source, code.co_name, last, line)
-                writes += [one for one in found if one.name not in code.co_varnames]
+                writes += _between(source, code.co_name, last, line)
             elif top is None:
                 top = cells[-1] if cells else source, line
             self._lines[code] = line
@@ -137,6 +179,38 @@ class Statements:
             self._line = max(self._line, top[1])
         elif is_first:
             self._line = sys.maxsize
-        self.settings |= {one.setting: one.name for one in writes if one.setting}
+        # The statements of the functions that still run are counted above.
+        running = {(id(namespace()), one.f_code.co_name) for one in stack}
+        sources = cells or [_source_of(namespace().get("__file__", ""))]
+        writes = list(self._follow(writes, namespace(), sources, running))
         writes.sort(key=lambda one: one.is_certain)
         return {} if is_first else {one.name: one.is_certain for one in writes}
+
+    def _follow(
+        self,
+        writes: list[_Write],
+        names: dict[str, Any],
+        sources: list[str],
+        seen: set[tuple[int, str]],
+    ) -> Iterator[_Write]:
+        """Replaces each call with the writes of its function, and notes the settings."""
+        for write in writes:
+            value = names.get(write.name, sys.modules.get(write.name))
+            module = module_of(value)
+            if not write.called:
+                self.settings |= {write.setting: module} if write.setting and module else {}
+                if names is namespace() or write.name == SEEDING:
+                    yield write
+                continue
+            if write.name == "exec":
+                self.settings["exec"] = builtins
+            scope, texts = vars(module or module_of(type(value)) or builtins), sources
+            if scope is not names and self._is_own(scope.get("__file__")):
+                texts = [_source_of(scope["__file__"])]
+            elif module is None or scope is names:
+                scope = names
+            else:
+                continue
+            if (key := (id(scope), write.called)) not in seen:
+                seen.add(key)
+                yield from self._follow(_writes_of(write.called, texts), scope, texts, seen)

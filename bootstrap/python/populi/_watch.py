@@ -1,4 +1,4 @@
-"""Tells whether a call may have written into the folder, so that other calls cost no download.
+"""Tells whether a call may have written into its working directory.
 
 The caller sends this file to the other machine.
 """
@@ -20,7 +20,7 @@ _NEVER_DOWNLOADED = {"__pycache__", ".git", ".cache", "node_modules"}
 
 
 class Watch:
-    """Without inotify, every call may have written."""
+    """Saves a download after most calls. Without inotify, every call may have written."""
 
     def __init__(self, root: str) -> None:
         self._root = os.path.abspath(root)
@@ -58,3 +58,24 @@ class Watch:
         if kinds & (_IS_FOLDER | _OVERFLOW):
             self._add_folders()
         return kinds != 0
+
+
+class NewNames:
+    """Finds the first visible names that appear in the working directory."""
+
+    def __init__(self) -> None:
+        self._folder = os.getcwd()
+        self._changed = 0
+        self._known: set[str] | None = self._list_if_changed()
+
+    def _list_if_changed(self) -> set[str]:
+        with contextlib.suppress(OSError):
+            last, self._changed = self._changed, os.stat(self._folder).st_mtime_ns
+            if last != self._changed:
+                return {name for name in os.listdir(self._folder) if not name.startswith(".")}
+        return set()
+
+    def read(self) -> list[str]:
+        new = [] if self._known is None else sorted(self._list_if_changed() - self._known)
+        self._known = None if new else self._known
+        return [os.path.join(self._folder, name) for name in new]

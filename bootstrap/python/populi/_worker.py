@@ -26,7 +26,7 @@ from typing import Any
 
 from ._script import Parts, Script, Unpickler, dump, namespace
 from ._settings import AfterImport
-from ._watch import Watch
+from ._watch import NewNames, Watch
 
 KEY_BYTES = 32
 # Connections that have not shown the key yet. Above the limit, the oldest is closed.
@@ -39,8 +39,9 @@ _NUMBER = struct.Struct(">Q")
 # The caller sends this byte when it has the answer, or does not want it any more.
 DONE = b"."
 
-Doubts = tuple[list[str], list[tuple[str, str, object]]]
-"""Environment variables that the caller has, and values of modules that it has changed."""
+Doubts = tuple[list[str], list[tuple[str, str, object]], list[str] | None]
+"""Environment variables that the caller has, values of modules that it has changed,
+and in a pool without a folder the texts that may be relative paths."""
 
 
 class Channel:
@@ -131,8 +132,13 @@ def is_literal(value: object, literal: object) -> bool:
         return False
 
 
-def _confirm(doubts: Doubts) -> Iterator[str]:
-    variables, literals = doubts
+def _confirm(doubts: Doubts, new_names: NewNames) -> Iterator[str]:
+    variables, literals, paths = doubts
+    if paths is not None and (found := [*filter(os.path.exists, paths), *new_names.read()]):
+        yield (
+            f"{os.path.abspath(found[0])} is on the machine of the process; "
+            "calls write into your folder only with Executor(files=True)"
+        )
     for name in variables:
         if name not in os.environ:
             yield f"the process lacks the variable {name}; Executor(env={{{name!r}: …}}) sets it"
@@ -153,6 +159,7 @@ class Calls:
         self._numbers = itertools.count(1)
         self._blocks: dict[int, bytearray] = {}
         self._watch = None if root is None else Watch(root)
+        self._new_names = NewNames()
 
     def _receive(self, channel: Channel) -> dict[str, Any]:
         first, *data = channel.receive()
@@ -198,7 +205,7 @@ class Calls:
         report = {
             "call": next(self._numbers),
             "trace": trace,
-            "warnings": [*filter(None, warnings), *_confirm(header["doubts"])],
+            "warnings": [*filter(None, warnings), *_confirm(header["doubts"], self._new_names)],
             "hasFiles": self._watch is not None and self._watch.has_changed(),
         }
         return [json.dumps(report).encode(), *answer]

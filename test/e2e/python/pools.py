@@ -24,4 +24,7 @@ def Pool(size, initializer=None, initargs=(), **options):
         )
     import populi
 
+    if not options:
+        # Calls must not write into the home folder of whoever runs the tests.
+        options["python"] = ["env", "-C", os.environ["WORKER_HOME"], "python3"]
     return populi.Executor(size, on="attic", initializer=initializer, initargs=initargs, **options)

@@ -897,3 +897,75 @@ call(lambda: str(np.ones(1) / 3))
 # %% a function of a module is replaced [says `random.random` here does not reach]
 random.random = int
 call(lambda: random.random())
+
+# %% a method makes a setting [says `np.set_printoptions` here does not reach]
+import numpy as np
+
+
+def configure():
+    np.set_printoptions(precision=2)
+
+
+class Experiment:
+    def __init__(self):
+        configure()
+
+
+experiment = Experiment()
+call(lambda: str(np.ones(1) / 3))
+
+# %% a module of the project makes a setting [says `numpy.set_printoptions` here does not reach]
+Path("util.py").write_text("def prepare():\n import numpy\n numpy.set_printoptions(precision=2)")
+import numpy as np
+from util import prepare
+
+prepare()
+call(lambda: str(np.ones(1) / 3))
+
+# %% a text makes a setting [says `exec` here does not reach]
+exec("random.random = int")
+call(lambda: random.random())
+
+# %% a pool without a folder makes a file [says model-1 is on the machine of the process]
+call(Path("model-1").touch)
+
+# %% it writes a file of an earlier run [says earlier/log is on the machine of the process]
+call(lambda: Path("earlier/log").write_text("new"))
+
+# %% slices of a large array overlap
+import numpy as np
+
+arrays = [np.zeros(400_000, kind) for kind in (float, object, "U3", "datetime64[s]")]
+heads, windows = [one[:4] for one in arrays], [one[2:6] for one in arrays]
+
+
+def fill():
+    for head in heads:
+        head[:] = 7
+    return [one.tolist() for one in windows]
+
+
+print(call(fill))
+
+# %% a view of an array with permuted axes [says arrives as a copy]
+import numpy as np
+
+plane = (np.ones((2, 3, 4)).transpose(1, 0, 2) * 2)[0]
+call(lambda: plane.sum())
+
+# %% a pool follows edits [in turn]
+Path("rate").write_text("1")
+pool = Pool(1, files=True, follow_edits=True)
+print(call(Path("rate").read_text))
+Path("rate").write_text("22")
+if os.environ["POOL"] == "mesh":
+    pool.submit(os._exit, 0).exception()
+print(call(Path("rate").read_text))
+
+# %% the snapshot of a pool has expired [says takes the folder as it is now]
+pool = Pool(1, files=True)
+call(abs, 1)
+pool._pool._request["folder"]["snapshot"] = "1"
+Path("rate").write_text("2")
+pool.submit(os._exit, 0).exception()
+assert call(Path("rate").read_text) == "2"
