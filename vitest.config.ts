@@ -101,6 +101,8 @@ export default defineConfig({
     env: {
       // Programs that tests start share their compiled sources, instead of compiling them in a thousand processes.
       NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/populi'),
+      // Python does the same, even where the environment switches that off, as many images do.
+      PYTHONDONTWRITEBYTECODE: '',
       // The nodes of tests take no sleep locks on the machine of a developer.
       POPULI_KEEP_AWAKE: 'false',
       // Nor do they find the GPU in the processor of a developer's laptop.

@@ -7,6 +7,9 @@ export const isShortRun = process.env['SHORT_RUN'] === '1'
 /** The options of a single test or suite, in a file whose other tests stay. */
 export const NIGHTLY = { tags: ['nightly'] }
 
+/** Use this instead of `runIf`, whose true condition would override the tag. */
+export const nightlyIf = (canRun: boolean) => ({ ...NIGHTLY, ...(!canRun && { skip: true }) })
+
 export const NIGHTLY_FILES = [
   // Short forms of benchmarks and drills.
   'test/bootstrap/bench/{bench,load-process}.test.ts',

@@ -18,7 +18,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { CLI, DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { PYTHON, pathWithProgram } from '../../bootstrap/python/environment.ts'
-import { NIGHTLY } from '../nightly.ts'
+import { NIGHTLY, nightlyIf } from '../nightly.ts'
 import { untilConnected } from './support/conditions.ts'
 
 const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8')
@@ -50,6 +50,7 @@ describe.runIf(existsSync(PYTHON) && spawnSync('unshare', ['--mount', 'true']).s
       )
       for (const path of [...own, ...packages('cloudpickle')])
         cpSync(path, join(home, 'site-packages', basename(path)), { recursive: true })
+      mkdirSync(join(folder, 'account/earlier'), { recursive: true })
       const hiding = ['unshare', '--mount', 'sh', '-c', 'mount -t tmpfs none "$0" && exec "$@"', home]
       const settings = { POPULI_LEASE_TTL_MS: '30000' }
       nodes = {
@@ -67,6 +68,7 @@ describe.runIf(existsSync(PYTHON) && spawnSync('unshare', ['--mount', 'true']).s
         ...process.env,
         PATH: await pathWithProgram(join(home, 'bin'), CLI),
         PYTHONPATH: join(home, 'site-packages'),
+        WORKER_HOME: join(folder, 'account'),
         POPULI_DATA_DIR: nodes.laptop.dataDir,
         NODE_COMPILE_CACHE: join(folder, 'compile-cache'),
       }
@@ -108,9 +110,9 @@ describe.runIf(existsSync(PYTHON) && spawnSync('unshare', ['--mount', 'true']).s
       if (!source.includes('files=True')) expect(err).not.toContain('warning')
     })
 
-    it.runIf(existsSync(TORCH))(
+    it(
       'a global model of PyTorch, its gradients and its optimizer train as in a fork',
-      NIGHTLY,
+      nightlyIf(existsSync(TORCH)),
       async () => {
         const printed = async (POOL: string) =>
           (await start(read('python/training.py'), { python: TORCH, POOL }).ended()).out
@@ -128,14 +130,34 @@ describe.runIf(existsSync(PYTHON) && spawnSync('unshare', ['--mount', 'true']).s
       expect(out.match(/loss \d/g)?.sort()).toEqual(['loss 2', 'loss 4', 'loss 6'])
     })
 
-    it.runIf(existsSync('/usr/lib/python3.11/test/test_concurrent_futures.py'))(
+    it(
       'the generic tests of CPython pass',
-      NIGHTLY,
+      nightlyIf(existsSync('/usr/lib/python3.11/test/test_concurrent_futures.py')),
       async () => {
         const { err } = await start(read('python/cpython.py'), { python: SYSTEM_PYTHON }).ended()
         expect(err).toMatch(/Ran \d\d tests.*\n\nOK\n/)
       },
     )
+
+    it('with retries=0, a call whose node restarts raises, and has run once', async () => {
+      const starts = join(folder, 'starts')
+      const { ended } = start(read('python/once.py'), { args: [starts] })
+      await expect.poll(() => existsSync(starts) && readFileSync(starts, 'utf8')).toBe('started')
+      await nodes.attic.end('SIGTERM')
+      await nodes.attic.up()
+
+      expect([(await ended()).out, readFileSync(starts, 'utf8')]).toEqual(['WorkerLost\n', 'started'])
+    })
+
+    it('a lost process that may still run does not count as interrupted, so its call is not repeated', async () => {
+      const { out } = await start(`from populi._process_task import ProcessTask
+task = ProcessTask(None, {}, {}, None, None)
+task.ended.set()
+for more in ({}, {"mayBeRunning": True}):
+    task.result = {"reason": "worker_lost", **more}
+    print(task.was_interrupted)`).ended()
+      expect(out).toBe('True\nFalse\n')
+    })
 
     async function restart(
       name: 'laptop' | 'attic',

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { NIGHTLY } from '../nightly.ts'
+import { nightlyIf } from '../nightly.ts'
 import { untilAllSee, untilConnected, untilTask } from './support/conditions.ts'
 import { TestMesh } from './support/mesh.ts'
 import { UserShell } from './support/user-shell.ts'
@@ -174,49 +174,47 @@ describe('3 real nodes', () => {
     expect(err).toMatch(/completed on (attic|nas)/)
   })
 
-  it.skipIf(!existsSync(TORCH))(
-    'E1: two sweeps of PyTorch on two branches, with the lid closed, give the numbers that they give at home',
-    { ...NIGHTLY, timeout: 600_000 },
-    async () => {
-      write(
-        'net.py',
-        'import torch\ndef make(): return torch.nn.Sequential(torch.nn.Linear(4, 8), torch.nn.ReLU(), torch.nn.Linear(8, 1))\ndef loss(model):\n x = torch.linspace(-1, 1, 256).reshape(64, 4)\n return (model(x) - x.sum(1, True).sin()).square().mean()\n',
-      )
-      write(
-        'train.py',
-        `import os, net, torch
+  it('E1: two sweeps of PyTorch on two branches, with the lid closed, give the numbers that they give at home', {
+    ...nightlyIf(existsSync(TORCH)),
+    timeout: 600_000,
+  }, async () => {
+    write(
+      'net.py',
+      'import torch\ndef make(): return torch.nn.Sequential(torch.nn.Linear(4, 8), torch.nn.ReLU(), torch.nn.Linear(8, 1))\ndef loss(model):\n x = torch.linspace(-1, 1, 256).reshape(64, 4)\n return (model(x) - x.sum(1, True).sin()).square().mean()\n',
+    )
+    write(
+      'train.py',
+      `import os, net, torch
 seed = int(os.environ["POPULI_ARRAY_INDEX"]); torch.manual_seed(seed); model = net.make()
 optimizer = torch.optim.SGD(model.parameters(), 0.05)
 for _ in range(50): optimizer.zero_grad(); net.loss(model).backward(); optimizer.step()
 os.makedirs("runs", exist_ok=True); torch.save(model.state_dict(), f"runs/{seed}.pt")
 print(model[1], seed, net.loss(model).item(), file=open("results.csv", "a"))`,
-      )
-      write(
-        'evaluate.py',
-        `import net, torch
+    )
+    write(
+      'evaluate.py',
+      `import net, torch
 for seed in 1, 2, 3:
   model = net.make(); model.load_state_dict(torch.load(f"runs/{seed}.pt"))
   print("evaluated", model[1], seed, net.loss(model).item(), file=open("results.csv", "a"))`,
-      )
-      const S = 'populi submit --files --keeper nas'
-      const ids =
-        await user.out(`echo runs > .gitignore; git init -qb main; git add .; git commit -qm baseline
+    )
+    const S = 'populi submit --files --keeper nas'
+    const ids = await user.out(`echo runs > .gitignore; git init -qb main; git add .; git commit -qm baseline
       git checkout -qb idea; sed -i s/ReLU/Tanh/ net.py; git commit -qam idea; echo header > results.csv; cp -a . ../home
       busy=$(${S} -- sh -c '${until('go')}')
       for branch in main idea; do
         git checkout -q $branch; ${S} --after $(${S} --after $busy --array 1-3 -- ${TORCH} train.py) -- ${TORCH} evaluate.py
       done`)
-      await user.until('populi tasks | grep -c "handed over"', /^0$/)
-      const openLid = closeLid()
-      writeFileSync(join(outside, 'go'), '')
-      await mesh.get('nas').cli(['wait', ...ids.split('\n')])
-      openLid()
-      const atHome = await user.out(`cd ../home; for branch in main idea; do git checkout -q $branch
+    await user.until('populi tasks | grep -c "handed over"', /^0$/)
+    const openLid = closeLid()
+    writeFileSync(join(outside, 'go'), '')
+    await mesh.get('nas').cli(['wait', ...ids.split('\n')])
+    openLid()
+    const atHome = await user.out(`cd ../home; for branch in main idea; do git checkout -q $branch
       for n in 1 2 3; do POPULI_ARRAY_INDEX=$n ${TORCH} train.py; done; ${TORCH} evaluate.py; done; sort results.csv`)
-      expect(atHome.split('\n')).toHaveLength(13)
-      expect(await user.out(`populi wait -q ${ids.replace('\n', ' ')}; sort results.csv`)).toBe(atHome)
-    },
-  )
+    expect(atHome.split('\n')).toHaveLength(13)
+    expect(await user.out(`populi wait -q ${ids.replace('\n', ' ')}; sort results.csv`)).toBe(atHome)
+  })
 
   it('E16: a task that was submitted while all others were out of reach is handed over when they return', async () => {
     const others = [mesh.get('nas'), mesh.get('attic')]

@@ -16,6 +16,7 @@ import {
   PythonAgent,
 } from '../features/mcp/clients.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
+import { NIGHTLY } from '../nightly.ts'
 import { processesOf } from './support/conditions.ts'
 import { residentMiB, TestMesh } from './support/mesh.ts'
 
@@ -250,23 +251,27 @@ describe('2 real nodes and a bare client', () => {
     await desk.cli(['cancel', 'race'])
   })
 
-  it('a command that prints 1 GB and never ends neither hangs the server nor grows its memory', async () => {
-    const agent = await bare()
-    await agent.finish({ command: 'echo warm' })
-    const before = await residentMiB(agent.process.pid ?? 0)
-    const command = 'yes 0123456789 | head -c 1000000000; sleep 600'
-    const { task } = await agent.call('run', { command, on: 'desk', wait_seconds: 0 })
-    let last: Answer
-    do last = await agent.call('wait', { task, wait_seconds: 0.5 })
-    while (!last.ended && last['outputBytes'] !== 1e9)
-    expect(last).toMatchObject({ ended: false, output: { next: 1e9, more: false } })
-    const { output } = await agent.call('output', { task })
-    expect(output).toMatchObject({ more: true, missingBytes: expect.any(Number) })
-    expect(output?.text).toHaveLength(LIMITS.agentPageBytesMax)
-    expect((await residentMiB(agent.process.pid ?? 0)) - before).toBeLessThan(100)
-    await agent.call('cancel', { task })
-    expect(await processesOf(task)).toStrictEqual([])
-  })
+  it(
+    'a command that prints 1 GB and never ends neither hangs the server nor grows its memory',
+    NIGHTLY,
+    async () => {
+      const agent = await bare()
+      await agent.finish({ command: 'echo warm' })
+      const before = await residentMiB(agent.process.pid ?? 0)
+      const command = 'yes 0123456789 | head -c 1000000000; sleep 600'
+      const { task } = await agent.call('run', { command, on: 'desk', wait_seconds: 0 })
+      let last: Answer
+      do last = await agent.call('wait', { task, wait_seconds: 0.5 })
+      while (!last.ended && last['outputBytes'] !== 1e9)
+      expect(last).toMatchObject({ ended: false, output: { next: 1e9, more: false } })
+      const { output } = await agent.call('output', { task })
+      expect(output).toMatchObject({ more: true, missingBytes: expect.any(Number) })
+      expect(output?.text).toHaveLength(LIMITS.agentPageBytesMax)
+      expect((await residentMiB(agent.process.pid ?? 0)) - before).toBeLessThan(100)
+      await agent.call('cancel', { task })
+      expect(await processesOf(task)).toStrictEqual([])
+    },
+  )
 
   it('a cancelled request and a closed input cancel the task of `run`, and no other', async () => {
     const agent = await bare()

@@ -8,6 +8,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { unseal } from '../../src/features/backup/file/seal.ts'
 import { Collector } from '../features/otel/collector.ts'
+import { NIGHTLY } from '../nightly.ts'
 import { untilConnected, untilTask } from './support/conditions.ts'
 import { TestMesh, typedIn } from './support/mesh.ts'
 
@@ -182,21 +183,25 @@ it('3 real nodes: while the submitter is away, the spool and the journal of the 
   expect(await outputAtEnd(desk, id)).toContain('* marker')
 })
 
-it('3 real nodes: an array that waits outlasts a crash of its submitter, and its retried members get the value', async () => {
-  const value = newValue()
-  const { id: before, open } = await gate(desk, 'attic')
-  const script = `mkdir "$0/$POPULI_ARRAY_INDEX" 2>/dev/null && exit 1; ${printHash('A')}`
-  const id = await submit(
-    inShell(desk, { A: value }),
-    ...['--on', 'attic', '--after', before, '--array', '1-2', '--retries', '1', '--env', 'A'],
-    ...['--', 'sh', '-c', script, project],
-  )
-  await desk.end('SIGKILL')
-  expect(await filesOfTasks(desk)).toEqual([`task-${id}`])
-  await desk.up()
-  await open()
-  expect((await outputAtEnd(desk, id, '--members')).split(hashOf(value))).toHaveLength(3)
-})
+it(
+  '3 real nodes: an array that waits outlasts a crash of its submitter, and its retried members get the value',
+  NIGHTLY,
+  async () => {
+    const value = newValue()
+    const { id: before, open } = await gate(desk, 'attic')
+    const script = `mkdir "$0/$POPULI_ARRAY_INDEX" 2>/dev/null && exit 1; ${printHash('A')}`
+    const id = await submit(
+      inShell(desk, { A: value }),
+      ...['--on', 'attic', '--after', before, '--array', '1-2', '--retries', '1', '--env', 'A'],
+      ...['--', 'sh', '-c', script, project],
+    )
+    await desk.end('SIGKILL')
+    expect(await filesOfTasks(desk)).toEqual([`task-${id}`])
+    await desk.up()
+    await open()
+    expect((await outputAtEnd(desk, id, '--members')).split(hashOf(value))).toHaveLength(3)
+  },
+)
 
 it('3 real nodes: `retry` reads the shell, the file and the store again, and names what is missing', async () => {
   const file = join(project, 'tokens.env')

@@ -1,7 +1,9 @@
 /**
  * A new user installs the packages on a bare Debian, makes a mesh, and removes everything. An ordinary account uses `sudo` on another machine.
  */
+
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest'
+import { NIGHTLY } from '../nightly.ts'
 import { Lab, obstacle } from './support/lab.ts'
 
 const reason = process.env['CI'] === 'true' ? undefined : obstacle()
@@ -94,7 +96,7 @@ describe.skipIf(reason !== undefined)(`on a bare Debian${reason === undefined ? 
       expect(await lab.login(account, 'ls .local/share/populi')).toContain('identity.key')
   })
 
-  test('sudo asks for the password in a shell on another machine', async () => {
+  test('sudo asks for the password in a shell on another machine', NIGHTLY, async () => {
     await lab.login('root', 'usermod --append --groups sudo tom && chpasswd', 'tom:correct')
     // This starts the systemd of both accounts, with the groups that they have at that moment.
     await lab.login('root', `sh ${INSTALL} && loginctl enable-linger eva tom`)
