@@ -179,7 +179,7 @@ def ray_node(address: str, *role: str) -> Iterator[int]:
             show_end_of("start.log")
             logs = f"{SETTINGS['node']} keeps its logs in {FOLDER}"
             fail(f"Ray did not start; the lines above say why, and {logs}")
-        yield session
+        yield start.pid
     finally:
         on_signals(signal.SIG_IGN)
         if session is not None:
