@@ -23,6 +23,7 @@ const NATIVE = { experimental: { viteModuleRunner: false, nodeLoader: false } }
 const LONG = [
   // Whole nodes as processes; test/smoke shows their main job in `npm test`.
   'test/e2e/**/*.test.ts',
+  'test/node/task-options.test.ts',
   // Real processes that crash, hang or leave children behind.
   'test/exec/losses.test.ts',
   'test/exec/functions/hosts.test.ts',

@@ -1,5 +1,5 @@
 /** Bundles the program: few large files load several times faster than a thousand small ones. */
-import { mkdir, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'
 import { chunkNames } from './chunks.ts'
@@ -41,6 +41,7 @@ export async function bundleProgram(root: string, folder: string): Promise<void>
   const chunks = output.filter((file) => file.type === 'chunk')
   for (const name of ['cli', 'program']) await mkdir(join(folder, name), { recursive: true })
   for (const { fileName, code } of chunks) await writeFile(join(folder, fileName), narrow(withBuiltins(code)))
+  await copyFile(join(root, 'src/features/ray/node/launcher.py'), join(folder, 'program/launcher.py'))
   const modules = [...chunks.flatMap(({ moduleIds }) => moduleIds), ...(await bundlePage(root, folder))]
   await writeFile(join(folder, 'LICENCES.txt'), licencesOf(modules))
 }

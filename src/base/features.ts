@@ -48,3 +48,6 @@ export const PROTOCOL_FEATURES = {
 } as const satisfies Record<string, string>
 
 export type ProtocolFeature = keyof typeof PROTOCOL_FEATURES
+
+/** The protocol feature of a task option in `resources.extra`. */
+export const optionFeature = (name: string): string => `option:${name}`

@@ -27,9 +27,10 @@ export {
   toCodedError,
 } from './errors.ts'
 export { EVENT_KINDS, EVENT_TYPES, type EventKind, type EventType, type KindOf } from './event-types.ts'
-export { PROTOCOL_FEATURES, type ProtocolFeature } from './features.ts'
+export { optionFeature, PROTOCOL_FEATURES, type ProtocolFeature } from './features.ts'
 export { fileTrouble } from './file-trouble.ts'
 export { isForwarded, isLocalHost } from './forwarded.ts'
+export { LAUNCHER_FIELDS, LAUNCHER_TOKEN, pickLauncher } from './group-launcher.ts'
 export * from './ids.ts'
 export { LIMITS } from './limits.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'

@@ -220,6 +220,10 @@ export const REASONS = {
     'the node has a version that cannot reserve cores or memory',
     'update populi on the node',
   ),
+  option_unmet: reason(
+    'the node cannot provide what an option of the task asks for',
+    '`populi run --dry-run` names the option',
+  ),
   label_missing: reason(
     'the node does not have all labels that the task asks for',
     'add the label to the settings of the node, or submit the task without `--label`',

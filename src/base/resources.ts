@@ -45,6 +45,13 @@ const neededSchema = z.object({
   max_memory_mib: z.int().min(LIMITS.commandMemoryMibMin).max(LIMITS.commandMemoryMibMax).optional(),
   /** The processes of a command together get the CPU time of at most this many cores. */
   max_cores: z.number().min(LIMITS.commandCoresMin).max(LIMITS.commandCoresMax).optional(),
+  /** The values of task options that features declare. Only nodes that list `optionFeature(name)` get such a task. */
+  extra: z
+    .record(
+      z.string().max(LIMITS.idBytesMax),
+      z.union([z.string(), z.number(), z.boolean(), z.array(z.string())]),
+    )
+    .optional(),
 })
 export type Resources = Readonly<z.output<typeof neededSchema>>
 

@@ -1,17 +1,16 @@
-/** The options of `run` and `submit` that make an array. */
+/** Computes the array of a request from `--array`, `--each` or `--everywhere`. */
 
-import type { Command } from 'commander'
-import { CodedError, LIMITS } from '../base/index.ts'
-import { type Ranges, rangesKind, valueFrom } from '../base/values/index.ts'
+import { CodedError } from '../base/index.ts'
+import { hasPlaceholder } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
+import type { ArrayIndices } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { isOlderNode, refuseOlderNode } from './older-node.ts'
-import { numberOption } from './options.ts'
 import { printable } from './render/index.ts'
 import { reasonText } from './render/task.ts'
 
 export interface ArrayOptions {
-  readonly array?: { readonly indices: Ranges; readonly atOnce: number | undefined }
+  readonly array?: ArrayIndices
   readonly each?: string
   readonly everywhere?: boolean
   readonly atOnce?: number
@@ -19,42 +18,6 @@ export interface ArrayOptions {
 
 /** The default of version 0.2, whose node needs the number in each request. */
 const OLDER_AT_ONCE = 4
-
-export const addArrayOptions = (command: Command): Command =>
-  command
-    .option(
-      '--array <numbers>',
-      'run the command once for each number, such as 1-100, 3,7-9 or 0-90:10, with %N for --at-once N; it finds its number in $POPULI_ARRAY_INDEX',
-      arrayOption,
-    )
-    .option(
-      '--each <file>',
-      'run the command once for each line of this file, or with - of standard input; the line replaces {} in the command, or becomes its last argument',
-      eachOption,
-    )
-    .option('--everywhere', 'run the command once on each machine that is on and lends itself')
-    .option(
-      '--at-once <n>',
-      'members of the array that may be unfinished at the same time (default: one for each free core, and at least 4 on a small mesh)',
-      atOnceOption,
-    )
-
-function eachOption(file: string, before: string | undefined): string {
-  if (before === undefined) return file
-  throw new CodedError('input.invalid', {
-    field: '--each',
-    got: file,
-    accepts: 'one list; `cat A B | populi submit --each -` joins two',
-  })
-}
-
-const atOnceOption = numberOption('--at-once', LIMITS.arrayAtOnceMax, 1)
-
-function arrayOption(text: string): ArrayOptions['array'] {
-  const [, numbers = text, atOnce] = /^(.*)%\s*(\d+)\s*$/.exec(text) ?? []
-  const indices = valueFrom(rangesKind(LIMITS.arrayMembersMax), '--array', numbers)
-  return { indices, atOnce: atOnce === undefined ? undefined : atOnceOption(atOnce) }
-}
 
 /** @returns the request with its array, if the options ask for one. @throws CodedError */
 export async function withArray(cli: Cli, options: ArrayOptions, request: RunRequest): Promise<RunRequest> {
@@ -71,6 +34,8 @@ export async function withArray(cli: Cli, options: ArrayOptions, request: RunReq
     ...(other && { [other]: true }),
     ...(everywhere && { '--on': request.on, '--fallback': request.fallback, '--machines': request.machines }),
   })
+  const warning = placeholderWarning(kind, request.argv)
+  if (warning !== undefined) await cli.say(`populi: warning: ${warning}\n`)
   if (each !== undefined) {
     const { commandForLines, readLines } = await import('./each-lines.ts')
     const argv = commandForLines(request.argv)
@@ -84,6 +49,23 @@ export async function withArray(cli: Cli, options: ArrayOptions, request: RunReq
   await refuseOlderNode(cli, { '--everywhere': true }, '0.3')
   const machines = await lendingMachines(cli, request)
   return { ...request, array: { indices: [[1, machines.length]], atOnce, machines } }
+}
+
+/** Users of GNU parallel expect these placeholders to be replaced. A script may use braces for its own purposes. */
+function placeholderWarning(kind: string, argv: readonly string[]): string | undefined {
+  const words = argv.filter((word) => !/\s/.test(word))
+  const [column] = /(?<!\$)\{\d+[./]*\}/.exec(words.join(' ')) ?? []
+  if (kind === '--each')
+    return (
+      column &&
+      `${column} is passed on as it is; {} is the whole line, and \`sh -c 'set -- $1; PROGRAM "$1" "$2"'\` splits it at spaces`
+    )
+  const word =
+    kind === '--array' && !argv.includes('-exec') ? (words.find(hasPlaceholder) ?? column) : undefined
+  return (
+    word &&
+    `${printable(word)} is passed on as it is; with --array, \`sh -c 'PROGRAM $POPULI_ARRAY_INDEX'\` gets the number`
+  )
 }
 
 const given = (options: Readonly<Record<string, unknown>>): readonly string[] =>

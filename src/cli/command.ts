@@ -12,6 +12,7 @@ import {
   type TaskView,
   toJson,
 } from '../node/control/index.ts'
+import { allTaskOptions, type TaskOption, type TaskOptionsOwner } from '../node/task-options/index.ts'
 import type { CliDeps } from './deps.ts'
 import { type CommandText, commandTexts, GROUPS } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
@@ -28,6 +29,7 @@ export class Cli {
   readonly io: CliIo
   readonly deps: CliDeps
   readonly features: readonly CliFeature[]
+  readonly taskOptions: readonly TaskOption[]
   /** These four are set from the options before the action of the command starts. */
   json = false
   dataDir = ''
@@ -45,6 +47,7 @@ export class Cli {
 
   constructor(io: CliIo, deps: CliDeps, features: readonly CliFeature[]) {
     this.features = features
+    this.taskOptions = allTaskOptions(features)
     this.io = io
     this.deps = deps
   }
@@ -150,7 +153,7 @@ export const addParentCommand = (
 ): Command => program.command(name).summary(summary).description(summary).helpGroup(GROUPS[group])
 
 /** The commands of a feature, and its additions to commands of the core. */
-export interface CliFeature extends SettingsOwner {
+export interface CliFeature extends SettingsOwner, TaskOptionsOwner {
   readonly commands?: readonly ((cli: Cli, program: Command) => void)[]
   /** Finds a task by a name or the beginning of its id. @returns `undefined` to take the word as a whole id. */
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>

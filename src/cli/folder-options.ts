@@ -1,6 +1,5 @@
-/** The options of `run` and `submit` about the folder that is uploaded with the command. */
+/** Computes the folder of a request from `--files` and the related options. */
 import { relative, sep } from 'node:path'
-import type { Command } from 'commander'
 import { CodedError } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { absolutePath, type CliIo } from './io.ts'
@@ -23,44 +22,6 @@ export interface FolderOptions {
     /** Paths of `with` in that file which do not exist yet. */
     readonly unmade: readonly string[]
   }
-}
-
-const repeated = (path: string, before: readonly string[] = []): string[] => [...before, path]
-
-/** The options that say what the copy of the folder has. */
-export function addCopyOptions(command: Command): Command {
-  return command
-    .option(
-      '--files',
-      'upload the current folder, or the one above it that has a `populi.project.toml`, and download the files that the command creates or changes in it; files that are specific to this machine or ignored by git are not uploaded',
-    )
-    .option(
-      '--with <path>',
-      'upload this path of the folder as well, such as ignored data or `.git`; can be repeated, and includes --files',
-      repeated,
-    )
-    .option(
-      '--keep <path>',
-      'this path of the folder stays on the other machine: it is neither uploaded, deleted nor downloaded; can be repeated, and includes --files',
-      repeated,
-    )
-}
-
-export function addFolderOptions(command: Command): Command {
-  return addCopyOptions(command)
-    .option(
-      '--checkpoint <folder>',
-      'the command keeps its checkpoints in this folder: they are downloaded while it runs, and if its machine is lost, the next one begins with them; includes --files',
-    )
-    .option('--delete', 'with --files, also delete here what the command deletes')
-    .option(
-      '--follow-edits',
-      'each retry, member and later step takes the folder as it is then, and not as it was submitted; includes --files',
-    )
-    .option(
-      '--shared-folder',
-      'the members of an array on one machine work in one copy of the folder, as with GNU parallel; includes --files',
-    )
 }
 
 /** @throws CodedError `input.invalid`, `files.whole_home` */

@@ -3,7 +3,6 @@
  * control socket. Only commands that start a node or work on a stopped one load the node's code. Features add their own commands.
  */
 
-export { addRetriesOption } from './batch-options.ts'
 export { gpuCaptureOf, writeNewJson } from './bug-report.ts'
 export { buildProgram, main } from './cli.ts'
 export { addCommand, addMeshOptions, addParentCommand, Cli, type CliFeature } from './command.ts'
@@ -11,10 +10,8 @@ export { COMPLETION_SCRIPTS } from './commands/completion.ts'
 export { stopNode } from './commands/down.ts'
 export { canAsk, isAgreed } from './commands/expel.ts'
 export { printLog } from './commands/logs.ts'
-export { addRun } from './commands/run.ts'
 export { userOf } from './commands/service.ts'
 export { type Reach, reachOptions, turn } from './commands/switch.ts'
-export { addHardwareOptions, sessionOption } from './demand-options.ts'
 export type { CliDeps, CliNode } from './deps.ts'
 export { logOf } from './detached-node.ts'
 export { EXIT_FAILED, exitCodeOf, exitCodeOfSignal } from './exit-code.ts'
@@ -30,7 +27,7 @@ export {
 export { groupedCommands } from './help/layout.ts'
 export { absolutePath, type CliIo, type Sink, streamSink } from './io.ts'
 export { withLocalAdvice } from './local-advice.ts'
-export { kindOptionOf, refuseOlderNode } from './older-node.ts'
+export { refuseForOlderNode, refuseOlderNode } from './older-node.ts'
 export {
   attemptOption,
   choiceOption,
@@ -49,6 +46,5 @@ export { OptionValues } from './project/option-values.ts'
 export { withProject } from './project/project-options.ts'
 export type { ServiceView } from './service/service-manager.ts'
 export { inShell, needsShell } from './shell-command.ts'
+export { addTaskFlags, buildRequest, startsInNamedPath, type TaskFlags } from './task-request.ts'
 export { askUnseen } from './unseen-input.ts'
-export { addSecretOption, secretNameOf } from './variable-options.ts'
-export { requestOf, startsInNamedPath, type WorkOptions } from './work-options.ts'

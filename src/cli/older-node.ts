@@ -1,6 +1,8 @@
 /** After an update, the command line is newer than the node until that is restarted. An older version drops the fields that it does not know. */
+
 import { CodedError } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
+import { findUsedOptions, optionName } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 
 /** Options that an older version lacks, each with its value, or `undefined` if it was not given. */
@@ -30,45 +32,12 @@ export async function refuseOlderNode(
 }
 
 /** @throws CodedError `control.older_node` */
-export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise<void> {
-  await refuseOlderNode(cli, newerOptionsOf(request))
-  await refuseOlderNode(cli, secretOptionsOf(request), '0.3')
-  const newest = {
-    '--fallback wait': request.fallback === 'wait' || undefined,
-    '--image': request.demand?.resources?.image,
-    ...kindOptionOf(request.demand),
-    '--cores': request.demand?.resources?.cores,
-    '--memory': request.demand?.resources?.memory_mib,
-    '--each': request.array?.lines,
-    '--everywhere': request.array?.machines,
-    '--keep': request.folder?.keep,
-    '--ray': request.ray,
-    '--keeper': request.keeper === 'here' ? undefined : request.keeper,
+export async function refuseForOlderNode(cli: Cli, request: Partial<RunRequest>): Promise<void> {
+  const used = findUsedOptions(cli.taskOptions, request)
+  for (const version of ['0.2', '0.3', '0.4'] as const) {
+    const flags = used
+      .filter(({ since }) => since === version)
+      .map((one) => [one.usedAs ?? `--${optionName(one)}`, true])
+    await refuseOlderNode(cli, Object.fromEntries(flags), version)
   }
-  await refuseOlderNode(cli, newest, '0.3')
-  await refuseOlderNode(cli, { '--shared-folder': request.folder?.isShared }, '0.4')
 }
-
-/** An older node gives NVIDIA's GPUs to every task. */
-export const kindOptionOf = (demand: RunRequest['demand']): NewerOptions => ({
-  '--gpu-kind': (demand?.resources?.gpu_kind ?? 'nvidia') === 'nvidia' ? undefined : true,
-})
-
-export function secretOptionsOf({ secrets = {} }: Pick<RunRequest, 'secrets'>): NewerOptions {
-  const optionOf = (source: string): string =>
-    source === 'store' ? '--secret' : source === 'shell' ? '--env NAME' : '--env-file'
-  return Object.fromEntries(Object.values(secrets).map((source) => [optionOf(source), true]))
-}
-
-/** The options without which a command would do something else than its owner wants. */
-const newerOptionsOf = ({ demand, folder, machines, retries, after, array }: RunRequest): NewerOptions => ({
-  '--files': folder,
-  '--path': demand?.resources?.paths,
-  '--max-memory': demand?.resources?.max_memory_mib,
-  '--max-cores': demand?.resources?.max_cores,
-  '--queue': demand?.queue,
-  '--machines': machines,
-  '--retries': retries,
-  '--after': after,
-  '--array': array,
-})

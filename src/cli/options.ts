@@ -1,7 +1,7 @@
 /** Reads the values of options. Each reader throws CodedError `input.invalid` (exit code 2), which names the accepted values. */
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { CodedError, EVENT_KINDS, type EventKind, LIMITS, MiB } from '../base/index.ts'
+import { CodedError, EVENT_KINDS, type EventKind, LIMITS } from '../base/index.ts'
 import {
   choiceKind,
   durationKind,
@@ -72,9 +72,6 @@ export const repeated = <Value>(read: (text: string) => Value) =>
   Object.assign((text: string, before: readonly Value[] = []): readonly Value[] => [...before, read(text)], {
     ...read,
   })
-
-/** In MiB, rounded up. */
-export const memoryOption = (flag: string) => optionOf(flag, sizeKind({ unitBytes: MiB }))
 
 export const numberOption = (flag: string, max: number, min = 0) => optionOf(flag, wholeKind(min, max))
 

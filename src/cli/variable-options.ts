@@ -1,8 +1,10 @@
 /** `--env`, `--env-file` and `--secret`. Only the values of `--env NAME=VALUE` are no secrets. */
+
 import { isAbsolute, relative } from 'node:path'
 import type { Command } from 'commander'
 import { CodedError, fileTrouble, LIMITS, type TaskId } from '../base/index.ts'
-import { type RunRequest, secretName } from '../node/control/index.ts'
+import type { RunRequest } from '../node/control/index.ts'
+import { parseSecretName } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { parseEnvFile } from './env-file.ts'
 import { absolutePath, type CliIo } from './io.ts'
@@ -29,54 +31,18 @@ interface Variable {
   readonly source?: string
 }
 
-/** @throws CodedError `input.invalid`, which does not repeat the text, because it could be a value. */
-export function secretNameOf(field: string, text: string): string {
-  if (secretName.safeParse(text).success) return text
-  const accepts = 'the name of a variable, such as HF_TOKEN'
-  throw new CodedError('input.invalid', { field, got: '…', accepts })
-}
-
-function variableOption(text: string, before: Layer['env'] = {}): Layer['env'] {
-  if (secretName.safeParse(text).success) return { ...before, [text]: null }
-  const at = text.indexOf('=')
-  if (at > 0) return { ...before, [text.slice(0, at)]: text.slice(at + 1) }
-  throw new CodedError('input.invalid', { field: '--env', got: '…', accepts: 'NAME=VALUE or NAME' })
-}
-
-export const addSecretOption = (command: Command, store: string): Command =>
-  command.option(
-    '--secret <name>',
-    `set this variable to the value that \`populi secret set\` has stored on ${store}; can be repeated`,
-    repeated((text) => secretNameOf('--secret', text)),
-  )
-
 export function addRetryVariableOptions(command: Command): Command {
   return command
     .option(
       '--env <name>',
       'take this secret from this shell (default: from where the task had it); can be repeated',
-      (text: string, before: Layer['env'] = {}) => ({ ...before, [secretNameOf('--env', text)]: null }),
+      (text: string, before: Layer['env'] = {}) => ({ ...before, [parseSecretName('--env', text)]: null }),
     )
     .option(
       '--env-file <file>',
       'take the secrets of the task from this file; can be repeated',
       repeated((path) => path),
     )
-}
-
-export function addVariableOptions(command: Command): Command {
-  command
-    .option(
-      '--env <name[=value]>',
-      'set an environment variable for the command; a name alone takes the value from this shell and treats it as a secret; can be repeated',
-      variableOption,
-    )
-    .option(
-      '--env-file <file>',
-      'set the variables of a file with lines such as NAME=VALUE, and treat them as secrets; can be repeated',
-      repeated((path) => path),
-    )
-  return addSecretOption(command, 'this machine')
 }
 
 /** The variables whose values were typed. */

@@ -18,6 +18,7 @@ import { metricsFeature } from './metrics/index.ts'
 import { modelsFeature } from './models/index.ts'
 import { otelFeature } from './otel/index.ts'
 import { overviewFeature } from './overview/index.ts'
+import { rayFeature } from './ray/index.ts'
 import { reactionsFeature } from './reactions/index.ts'
 import { rolloutFeature } from './rollout/index.ts'
 import { schedulesFeature } from './schedules/index.ts'
@@ -47,6 +48,7 @@ export const FEATURES = [
   wakeFeature,
   guestsFeature,
   mcpFeature,
+  rayFeature,
 ] as const satisfies readonly Feature[]
 
 type Both<Each> = (Each extends unknown ? (one: Each) => void : never) extends (all: infer All) => void

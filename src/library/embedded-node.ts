@@ -22,7 +22,6 @@ import {
   durationKind,
   nameAmong,
   nearest,
-  textKind,
   valueFrom,
 } from '../base/values/index.ts'
 import { checkFunctionName, type FunctionHandler, jsonText, type OutputReader } from '../exec/index.ts'
@@ -45,6 +44,7 @@ import {
   startNode,
   workOf,
 } from '../node/index.ts'
+import { allTaskOptions, optionName, TASK_NAME } from '../node/task-options/index.ts'
 import type { Fallback, Work } from '../task/index.ts'
 import { type CommandResult, type MeshTask, SubmittedMeshTask } from './mesh-task.ts'
 import { flagsOf, type NodeSettings } from './settings.ts'
@@ -216,6 +216,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
   submit(call: CommandCall): Promise<MeshTask<CommandResult>>
   async submit(asked: FunctionCall | CommandCall): Promise<MeshTask<unknown>> {
     refuseMisspelt(asked, CALL_OPTIONS, 'the options of a task')
+    warnOfUnused(asked)
     const call =
       asked.on === undefined
         ? asked
@@ -299,7 +300,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
     const mayRunHere = 'command' in call || functions.has(call.function)
     return {
       work: 'command' in call ? commandWork(call) : functionWork(call),
-      name: call.name === undefined ? undefined : valueFrom(NAME, 'name', call.name),
+      name: call.name === undefined ? undefined : valueFrom(TASK_NAME, 'name', call.name),
       on: call.on,
       channel: 'program',
       demand,
@@ -330,6 +331,26 @@ const CALL_OPTIONS = Object.keys({
   traceparent: true,
 } satisfies Record<keyof FunctionCall | keyof CommandCall, true>)
 
+/** The task options that a call has under another name or not at all, by their names in camel case. */
+const unusedOptions = new Map(
+  allTaskOptions(FEATURES)
+    .map((one) => [optionName(one).replace(/-(.)/g, (_, first) => first.toUpperCase()), one.field] as const)
+    .filter(([name]) => !CALL_OPTIONS.includes(name)),
+)
+
+/** Warns once for each name. An error would break programs that keep their own fields in a call. */
+function warnOfUnused(call: object): void {
+  for (const name of Object.keys(call)) {
+    const field = unusedOptions.get(name)
+    if (field === undefined) continue
+    unusedOptions.delete(name)
+    const advice = CALL_OPTIONS.includes(field.replace(/\..*/, ''))
+      ? `write \`${field}\``
+      : 'only the command line has it'
+    process.emitWarning(`submit() of populi does not use \`${name}\`; ${advice}`)
+  }
+}
+
 function checkedDemand(demand: Demand = {}): Demand {
   refuseMisspelt(demand, Object.keys(demandSchema.shape), 'the demand of a task')
   refuseMisspelt(demand.resources ?? {}, Object.keys(resourcesSchema.in.shape), 'the resources of a task')
@@ -356,7 +377,6 @@ function commandWork({ command: argv, cwd, env = {}, timeoutMs }: CommandCall): 
 }
 
 const MEMBERSHIP = durationKind({ maxMs: LIMITS.credentialValidityMs, takesMs: true })
-const NAME = textKind(`1 to ${LIMITS.taskNameCharsMax} characters`, LIMITS.taskNameCharsMax)
 const TIMEOUT = durationKind({ maxMs: LIMITS.commandTimeoutMsMax, takesMs: true })
 
 /**

@@ -36,6 +36,7 @@ import { Networks, unusedAddresses } from './policy/networks.ts'
 import { createSwitchControl } from './policy/switching.ts'
 import { ROLE_TABLE } from './roles/role-table.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
+import { allTaskOptions, requiredFeature } from './task-options/index.ts'
 import { VERSION } from './version.ts'
 
 interface Given {
@@ -63,7 +64,10 @@ export async function compose(
     ...facade.urls(),
   ]
   const peerAddresses = (): readonly string[] => network.addresses()
-  const node = await createMeshNode(opened, { network, execution, delegation, facadeUrls })
+  const taskOptions = allTaskOptions(features)
+  const ofOptions = taskOptions.flatMap((option) => requiredFeature(option) ?? [])
+  const protocolFeatures = [...new Set([...Object.keys(PROTOCOL_FEATURES), ...ofOptions])]
+  const node = await createMeshNode(opened, { network, execution, delegation, facadeUrls, protocolFeatures })
   // Whatever the settings say, a submitter runs nothing for the others.
   if (node.rights.role === 'submitter') opened.switches.useRemote({ lends: false })
   lifecycle.onStop(() => (node.orders.isOut(identity.peerId) ? markAsLeft(dataDir) : undefined))
@@ -96,7 +100,7 @@ export async function compose(
   const services = new Map<NodeFeature, unknown>()
   const host = {
     ...{ ...opened, ...execution, node, network, listening, search, networks, awake, switchControl },
-    ...{ control, core, features, facadeUrls, readConfig },
+    ...{ control, core, features, taskOptions, facadeUrls, readConfig },
     onStop: (step) => lifecycle.onStop(step),
     use: (feature) => services.get(feature) as never,
   } satisfies Host
@@ -141,6 +145,7 @@ function connect(
 }
 
 interface Adapters {
+  readonly protocolFeatures: string[]
   readonly network: MeshNetwork
   readonly execution: ExecutionParts
   readonly delegation: Delegation
@@ -169,7 +174,7 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
 
 function ownRecord(
   { identity, config, clock, book }: OpenedNode,
-  { network, execution, facadeUrls }: Adapters,
+  { network, execution, facadeUrls, protocolFeatures }: Adapters,
   runningTasks: number,
 ): NodeRecord {
   const isAdmin = book.isAdmin(identity.peerId)
@@ -197,7 +202,7 @@ function ownRecord(
     voter_policy: isAdmin ? config.voterPolicy : 'never',
     ...(config.isVoterPolicySet && { voter_policy_set: true }),
     witness: isAdmin && config.witness,
-    features: Object.keys(PROTOCOL_FEATURES),
+    features: protocolFeatures,
     ...withheldFields(execution.devices.withheld()),
   }
 }

@@ -16,6 +16,7 @@ import type { OpenedNode } from './open-node.ts'
 import type { PeerContext } from './policy/access-rules.ts'
 import type { Networks } from './policy/networks.ts'
 import type { SwitchControl } from './policy/switch-control.ts'
+import type { TaskOption, TaskOptionsOwner } from './task-options/index.ts'
 
 export interface Host extends OpenedNode, ExecutionParts {
   readonly node: MeshNode
@@ -33,6 +34,7 @@ export interface Host extends OpenedNode, ExecutionParts {
     'status' | 'nodes' | 'tasks' | 'run' | 'existing' | 'accepted' | 'submitHere'
   >
   readonly features: readonly NodeFeature[]
+  readonly taskOptions: readonly TaskOption[]
   /** The addresses on which the façade really listens, and all that the node announces for it. */
   readonly facadeUrls: (which?: 'listening') => readonly string[]
   /** Loads the configuration again, as at the start. */
@@ -50,7 +52,9 @@ export type Parts<Of extends Calls = Record<never, never>, Service = unknown> = 
   readonly service?: Service | undefined
 }
 
-export interface NodeFeature<Of extends Calls = Calls, Service = unknown> extends SettingsOwner {
+export interface NodeFeature<Of extends Calls = Calls, Service = unknown>
+  extends SettingsOwner,
+    TaskOptionsOwner {
   readonly name: string
   readonly calls: Of
   /** The command line needs the rest of a feature, and must start without this code. `create` starts nothing. */

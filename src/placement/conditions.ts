@@ -32,6 +32,7 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
   const { gpus = [], driver, cuda, labels = [] } = machine ?? {}
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
   const largest = Math.max(0, ...ofAcceptedKinds(resources, gpus).map(({ memoryMib }) => memoryMib))
+  const size = gib(vram) === gib(largest) ? (mib: number) => `${mib} MiB` : gib
   const kinds = [...Map.groupBy(gpus, kindOf)].map(
     ([kind, { length }]) => `${length} of \`--gpu-kind ${kind}\``,
   )
@@ -46,13 +47,14 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
     ...(task.group && { work_type_out_of_scope: `${node} must be in the same local network` }),
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
     room_missing: `the task brings ${sizeText(task.filesBytes)} of files, but ${node} has room for ${sizeText(candidate.filesRoomBytes ?? 0)}`,
+    option_unmet: `${node}: ${task.rejected?.get(candidate.peer)}`,
     label_missing: `${node} needs the ${missing.length === 1 ? 'label' : 'labels'} ${missing.join(', ')}`,
     path_missing: `${node} needs ${unnamed.join(', ')} in \`[paths]\` of its populi.toml`,
     driver_too_old: `the task needs driver ${resources.min_driver}, but ${node} has ${driver ?? 'no known version'}`,
     cuda_too_old: `the task needs CUDA ${resources.min_cuda}, but ${node} supports ${cuda ?? 'no known version'}`,
     gpu_missing: `the task needs ${counted(count, 'GPU')}, but ${node} has ${gpus.length}`,
     gpu_kind_missing: `the task needs ${counted(count, 'GPU')} of ${wanted}, but ${node} has ${kinds.join(' and ')}`,
-    gpu_too_small: `the task needs ${counted(count, 'GPU')} with ${gib(vram)}, but the largest of ${node} has ${gib(largest)}`,
+    gpu_too_small: `the task needs ${counted(count, 'GPU')} with ${size(vram)}, but the largest of ${node} has ${size(largest)}`,
     gpu_not_linked: `the task needs ${counted(count, 'GPU')} joined by NVLink, but ${node} has fewer`,
     reserved_for_earlier: `task ${reservedFor} must run first, because ${node} is reserved for it`,
   }

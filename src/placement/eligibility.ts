@@ -44,6 +44,7 @@ export function objections(
     if (candidate.hasUnreliableClock === true && mayLeave(task, candidate, policy))
       found.push('clock_unreliable')
   }
+  if (task.rejected?.has(candidate.peer)) found.push('option_unmet')
   if (task.filesBytes > (candidate.filesRoomBytes ?? task.filesBytes)) found.push('room_missing')
   if (candidate.machine === undefined) found.push('worker_unknown')
   else objectToMachine(found, task, candidate, candidate.machine)

@@ -27,6 +27,8 @@ export interface PlacementTask {
   readonly isOutsideCanary?: boolean
   /** The task may begin elsewhere when its machine is lost. `unless-bound`: its submitter can promise that it will not. */
   readonly moves?: 'always' | 'unless-bound' | undefined
+  /** The machines that the filters of features reject, each with the reason for people. */
+  readonly rejected?: ReadonlyMap<PeerId, string>
   readonly hasSecrets?: boolean
   readonly adminsOnly?: boolean | undefined
   /** A folder goes along with the command. */

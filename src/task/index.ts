@@ -81,6 +81,7 @@ export {
   outputEndOf,
   type TaskChange,
   type TaskRecord,
+  type TaskSpec,
 } from './task-record.ts'
 export {
   newTraceparent,

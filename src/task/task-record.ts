@@ -1,6 +1,5 @@
 import { z } from 'zod'
 import {
-  type Demand,
   demandSchema,
   type LeaseId,
   type NodeId,
@@ -223,6 +222,8 @@ const recordSchema = z.object({
   isFiller: z.boolean().optional(),
   /** The machine that has handed the task over to this one. */
   typedOn: branded<NodeId>().optional(),
+  /** The user has kept the task on this machine, so a retry stays here too. */
+  keeper: z.literal('here').optional(),
   /** The task is a run of this schedule, and gets a lease only while this machine has that run. */
   schedule: z
     .object({
@@ -356,34 +357,37 @@ export const maySave = ({ isInterrupted, isEscalated, attempt }: TaskRecord): bo
 
 export type TaskChange = TaskRecord['history'][number]
 
+/** The fields of a record that its submission decides. */
+export type TaskSpec = Pick<
+  TaskRecord,
+  | 'work'
+  | 'name'
+  | 'partOf'
+  | 'isFiller'
+  | 'typedOn'
+  | 'keeper'
+  | 'channel'
+  | 'on'
+  | 'demand'
+  | 'attached'
+  | 'fallback'
+  | 'mayBind'
+  | 'traceparent'
+  | 'deadlineUnixMs'
+  | 'folder'
+  | 'schedule'
+  | 'model'
+  | 'retries'
+  | 'after'
+  | 'array'
+  | 'group'
+>
+
 /** A fresh record in state `queued`. */
-export function newTaskRecord(init: {
-  taskId: TaskId
-  idempotencyKey: string
-  scope: string
-  work: TaskRecord['work']
-  name?: string | undefined
-  partOf?: TaskId | undefined
-  isFiller?: boolean | undefined
-  typedOn?: NodeId | undefined
-  channel?: TaskRecord['channel']
-  on: string | undefined
-  demand: Demand
-  attached: boolean
-  fallback: Fallback
-  mayBind?: boolean | undefined
-  traceparent: string
-  continuesTrace?: boolean
-  deadlineUnixMs: UnixMs | undefined
-  createdUnixMs: UnixMs
-  folder?: TaskRecord['folder']
-  schedule?: TaskRecord['schedule']
-  model?: string | undefined
-  retries?: TaskRecord['retries']
-  after?: TaskRecord['after']
-  array?: TaskRecord['array']
-  group?: TaskRecord['group']
-}): TaskRecord {
+export function newTaskRecord(
+  init: TaskSpec &
+    Pick<TaskRecord, 'taskId' | 'idempotencyKey' | 'scope' | 'continuesTrace' | 'createdUnixMs'>,
+): TaskRecord {
   return {
     ...init,
     state: 'queued',

@@ -83,3 +83,13 @@ it('the progress bar has the counts and the time left, and is cleared at the end
     '',
   ])
 })
+
+it.each([
+  ['--array 1-2 -- echo {}', '$POPULI_ARRAY_INDEX'],
+  ['--each - -- train --rate={1} {2}', '{} is the whole line'],
+  ['--each - -- echo {}', undefined],
+  ['--array 1-2 -- find -exec ls {} +', undefined],
+])('D5: `submit %s` has the advice %s', async (line, advice) => {
+  const { err } = await submitted(line.split(' '), ['a b'])
+  expect(/warning.*/.exec(err)?.[0]).toEqual(advice && expect.stringContaining(advice))
+})

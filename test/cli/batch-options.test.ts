@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import { FakeControl } from '../node/control/fake-control.ts'
+import { DONE, FakeControl } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
 
 it('submit reads lists and ranges as people write them', async () => {
@@ -46,5 +46,14 @@ it.each([
   expect(await cli(['submit', flag, value, '--', 'x'])).toMatchObject({
     code: 2,
     err: expect.stringContaining(text),
+  })
+})
+
+it('D6: submit says that its task has failed at once', async () => {
+  const control = new FakeControl()
+  control.submit = async () => ({ ...DONE, state: 'failed', exitCode: 127 })
+  expect(await cli(['submit', 'x'], { control })).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(/failed.*127/),
   })
 })

@@ -160,3 +160,20 @@ test('exec: a command inside the execution of a running task, on its machine', a
     err: expect.stringContaining('does not run now; its state is queued'),
   })
 })
+
+test.each([
+  [[], true],
+  [['--gpus', '1'], false],
+  [['--min-vram', '1GiB'], false],
+])('D2: a shell with %j on a machine with a GPU says how to get it: %s', async (options, says) => {
+  const control = new FakeControl()
+  Object.assign(control, {
+    plan: async () => ({ node: 'attic', nodes: [] }),
+    gpus: async () => [{ nodeId: 'attic', gpus: [{}] }],
+  })
+  const { err } = await cli(['shell', 'attic', ...options], {
+    control,
+    terminal: window(['stdout']).terminal,
+  })
+  expect(err.includes('`--gpus 1` reserves one')).toBe(says)
+})

@@ -163,3 +163,7 @@ test('a second Ctrl-C does not wait for a start or a stop that hangs', async () 
   call.interrupt()
   expect((await call.ended).code).toBe(130)
 })
+
+test('D6: up says that it does not keep --peer-port', async () => {
+  expect((await cli(['up', '--detach', '--peer-port', '9000'])).err).toContain('port = 9000 under [peer]')
+})

@@ -13,11 +13,15 @@ import { LOOPBACK_FLAGS } from '../node/support/declarations.ts'
 import { GREET_CALLS, greetFeature } from './sample/index.ts'
 
 /** Two real nodes. Attic lends itself, and has this `populi.toml`. */
-async function deskAndAttic(features: readonly Feature[], toml = '') {
+async function deskAndAttic(features: readonly Feature[], toml = '', ofAttic = features) {
   const folder = await temporaryFolder()
   const [desk, attic] = [join(folder, 'desk'), join(folder, 'attic')]
   const start = async (dataDir: string) => {
-    const node = await startNode({ dataDir, features, flags: { ...LOOPBACK_FLAGS, lend: true } })
+    const node = await startNode({
+      dataDir,
+      features: dataDir === attic ? ofAttic : features,
+      flags: { ...LOOPBACK_FLAGS, lend: true },
+    })
     onTestFinished(() => node.stop())
   }
   await initNode({ dataDir: desk, nodeId: 'desk' }, features)
@@ -47,6 +51,27 @@ test('2 machines: one more entry in the list gives a command, a call with its au
   expect((await populi('audit')).out).toMatch(/command line.*greet\.send.*attic/)
   expect((await populi('--help')).out).toContain('greet a machine')
   expect((await populi('up', '--help', '--all')).out).toContain('--greet-word')
+})
+
+test('2 machines: the entry also gives a task option, with a filter and a variable', async () => {
+  const { populi } = await deskAndAttic([...FEATURES, greetFeature], 'greet.word = "ahoy"')
+  const greet = (...options: string[]) => populi('run', ...options, '--', 'printenv', 'GREETING')
+
+  expect((await greet('--greet', 'desk')).out).toBe('ahoy, desk\n')
+  expect((await greet('--greet', 'attic')).out).toBe('hello, attic\n')
+  expect((await greet('--greet', 'attic', '--on', 'attic')).err).toContain(
+    'attic: a machine does not greet itself',
+  )
+})
+
+test('2 machines, one without the feature: it gets the option neither as worker, as keeper nor as a possible leader', async () => {
+  const { populi } = await deskAndAttic([...FEATURES, greetFeature], '', FEATURES)
+  const errorOf = async (line: string) =>
+    (await populi(...line.split(' '), '--greet', 'all', '--', 'true')).err
+
+  expect(await errorOf('run --on attic')).toContain('does not know the option greet')
+  expect(await errorOf('submit --keeper attic')).toContain('needs an update')
+  await expect.poll(() => errorOf('schedule add a --cron @daily')).toContain('cannot use "--greet"')
 })
 
 const loading =

@@ -56,6 +56,12 @@ describe('what would have to change', () => {
       ['the task needs 1 GPU with 40 GiB, but the largest of attic has 24 GiB'],
     ],
     [
+      'a slightly larger one',
+      { min_vram_mib: 24_580 },
+      [gpu('1')],
+      ['the task needs 1 GPU with 24580 MiB, but the largest of attic has 24576 MiB'],
+    ],
+    [
       'a newer driver',
       { min_driver: '560' },
       [gpu('1')],

@@ -29,6 +29,7 @@ const NODE_FOLDERS = [
     'config',
     'identity',
     'control',
+    'task-options',
     'events',
     'audit',
   ],

@@ -79,8 +79,11 @@ class Executor(futures.Executor):
         options.update(gpus=gpus, min_vram=min_vram, on=on, files=files)
         node, request = prepare(["python"], env or {}, options)
         for name in _ONLY_FOR_SUBMIT:
-            if request.get(name):
+            # A pool never has a keeper, whatever the project file says.
+            if options.get(name) if name == "keeper" else request.get(name):
                 raise ValueError(f"an Executor cannot use `{name}`; populi.submit can")
+        # Those of the project file would repeat a process, and not its call.
+        request.pop("retries", None)
         # As after a fork, all processes give a set the same order.
         seed = os.environ.get("PYTHONHASHSEED") or str(secrets.randbits(32))
         if "PYTHONHASHSEED" not in (request.get("secrets") or {}):

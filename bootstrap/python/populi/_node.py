@@ -107,6 +107,7 @@ def prepare(argv: Sequence[str], env: Env, options: Mapping[str, Option]) -> tup
     answer = json.loads(asked.stdout)
     if "error" in answer:
         raise _error_of(answer["error"])
+    write(STDERR, asked.stderr)
     request: Json = answer["request"]
     if options.get("files") is False:
         request.pop("folder", None)

@@ -37,6 +37,8 @@ export interface SettingsOwner {
   readonly settings?: Settings
   /** Tables of the file that it reads by itself. */
   readonly tables?: readonly string[]
+  /** Variables that it sets for commands. A node that inherits one does not warn of it. */
+  readonly variables?: readonly string[]
 }
 
 export const setting = <Value>(definition: Setting<Value>): Setting<Value> => definition

@@ -1,11 +1,12 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { refuseOlderNode, secretOptionsOf } from '../older-node.ts'
+import { refuseForOlderNode } from '../older-node.ts'
 import { refuseGroup } from '../render/task.ts'
+import { addTaskFlags } from '../task-request.ts'
 import { runOnTerminal } from '../terminal-session.ts'
 import type { VariableOptions } from '../variable-options.ts'
-import { addVariableOptions, variablesOf } from '../variable-options.ts'
+import { variablesOf } from '../variable-options.ts'
 import { RunSession } from './run-session.ts'
 
 interface ExecOptions extends VariableOptions {
@@ -21,7 +22,7 @@ export function addExec(cli: Cli, program: Command): void {
     examples: ['populi exec 4711 -- nvidia-smi', 'populi exec -t 4711 -- bash'],
     run: async ({ tty, ...options }, [id = '', ...words]) => {
       const variables = await variablesOf(cli.io, options)
-      await refuseOlderNode(cli, secretOptionsOf(variables), '0.3')
+      await refuseForOlderNode(cli, variables)
       // The separator stays in the arguments when another one stands before it.
       const argv = words[0] === '--' ? words.slice(1) : words
       const task = await cli.client.task(await cli.task(id))
@@ -43,5 +44,5 @@ export function addExec(cli: Cli, program: Command): void {
     .argument('<command...>', 'program and its arguments; put -- before them')
     .option('-t, --tty', 'give the command a terminal')
     .passThroughOptions()
-  addVariableOptions(command)
+  addTaskFlags(cli, command, 'exec')
 }

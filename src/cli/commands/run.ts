@@ -1,19 +1,18 @@
 import type { Command } from 'commander'
 import type { RunRequest } from '../../node/control/index.ts'
-import type { ArrayOptions } from '../array-options.ts'
-import { addArrayOptions, refuseBeside, withArray } from '../array-options.ts'
+import { refuseBeside, withArray } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { printable } from '../render/text.ts'
+import { addTaskArguments, buildRequest, type TaskFlags, USUAL_OPTIONS } from '../task-request.ts'
 import { runOnTerminal } from '../terminal-session.ts'
 import { withVariables } from '../variable-options.ts'
-import { addWorkOptions, requestOf, USUAL_OPTIONS, type WorkOptions } from '../work-options.ts'
 import { RunSession } from './run-session.ts'
 
-interface RunOptions extends WorkOptions, ArrayOptions {
+interface RunOptions extends TaskFlags {
   readonly quiet?: boolean
   readonly dryRun?: boolean
   readonly interactive?: boolean
@@ -38,8 +37,8 @@ export function addRun(cli: Cli, program: Command): void {
       'populi run --on attic --env STEPS=500 --timeout 2h -- python3 train.py --fast',
     ],
     run: async (typed, argv) => {
-      const options = await withProject(cli, command, typed)
-      const single = await withVariables(cli.io, options, requestOf(cli.io, options, argv))
+      const options = await withProject(cli, command, 'run', typed)
+      const single = await withVariables(cli.io, options, buildRequest(cli, options, argv))
       const request = await withArray(cli, options, single)
       if (request.array !== undefined) {
         refuseBeside('an array', { '--tty': options.tty, '--interactive': options.interactive })
@@ -63,7 +62,7 @@ export function addRun(cli: Cli, program: Command): void {
       cli.exitCode = await session.run(request)
     },
   })
-  addArrayOptions(addWorkOptions(command))
+  addTaskArguments(cli, command, 'run')
     .option('-t, --tty', 'give the command a terminal, for editors, prompts and progress bars')
     .option('-i, --interactive', 'also pass on what you type in a terminal, line by line')
     .option(

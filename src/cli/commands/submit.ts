@@ -1,9 +1,8 @@
 import type { Command } from 'commander'
 import { CodedError, reservationOf, type TaskId, toCodedError } from '../../base/index.ts'
 import { findControlSocket, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
-import type { ArrayOptions } from '../array-options.ts'
-import { addArrayOptions, withArray } from '../array-options.ts'
-import { addBatchOptions, type BatchOptions, batchOf } from '../batch-options.ts'
+import type { Dependencies } from '../../node/task-options/index.ts'
+import { withArray } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOf } from '../exit-code.ts'
 import { FilesLine } from '../files-line.ts'
@@ -15,9 +14,9 @@ import { alongText, unsavedText } from '../render/files.ts'
 import { sentWarnings } from '../render/index.ts'
 import { endOf } from '../render/task.ts'
 import { duration } from '../render/time.ts'
+import { addTaskArguments, buildRequest, type TaskFlags, USUAL_OPTIONS } from '../task-request.ts'
 import type { VariableOptions } from '../variable-options.ts'
 import { addRetryVariableOptions, secretsAgain, withVariables } from '../variable-options.ts'
-import { addWorkOptions, requestOf, USUAL_OPTIONS, type WorkOptions } from '../work-options.ts'
 import { trainingRisk } from './run-session.ts'
 
 function keeperText(task: TaskView, request: RunRequest): string | undefined {
@@ -81,7 +80,7 @@ const watchText = (id: TaskId, { array }: RunRequest): string =>
 
 const idLine = (task: TaskView): string => `${task.taskId}\n`
 
-type SubmitOptions = WorkOptions & BatchOptions & ArrayOptions
+type SubmitOptions = TaskFlags & { readonly after?: Dependencies }
 
 async function submission(
   cli: Cli,
@@ -89,12 +88,20 @@ async function submission(
   options: SubmitOptions,
   argv: readonly string[],
 ): Promise<RunRequest> {
-  const all = await withProject(cli, command, options)
-  const single = await withVariables(cli.io, all, requestOf(cli.io, all, argv))
-  return {
-    ...(await withArray(cli, options, single)),
-    ...(await batchOf(options, (typed) => cli.task(typed))),
+  const all = await withProject(cli, command, 'submit', options)
+  const single = await withVariables(cli.io, all, buildRequest(cli, all, argv))
+  const request = {
+    ...(await withArray(cli, all, single)),
+    ...(single.keeper === '' && { keeper: undefined }),
   }
+  const after = new Map<TaskId, boolean>()
+  for (const { typed, anyEnd } of all.after ?? []) {
+    const id = await cli.task(typed)
+    after.set(id, anyEnd && after.get(id) !== false)
+  }
+  return after.size === 0
+    ? request
+    : { ...request, after: Array.from(after, ([taskId, anyEnd]) => ({ taskId, anyEnd })) }
 }
 
 export function addRequest(cli: Cli, program: Command): void {
@@ -114,7 +121,7 @@ export function addRequest(cli: Cli, program: Command): void {
       await cli.answer({ socket: await findControlSocket(cli.dataDir), request }, (all) => `${toJson(all)}\n`)
     },
   })
-  addBatchOptions(addArrayOptions(addWorkOptions(command)))
+  addTaskArguments(cli, command, 'submit')
 }
 
 export function addSubmit(cli: Cli, program: Command): void {
@@ -142,7 +149,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       if (isUnplaced && reservationOf(request.demand?.resources) !== undefined)
         cli.exitCode = exitCodeOf(task)
       if (cli.json) return
-      if (isUnplaced) return cli.say(`populi: task ${endOf(task)}\n`)
+      if (task.state === 'failed') return cli.say(`populi: task ${endOf(task)}\n`)
       const { sent } = task.folder ?? {}
       const remarks = [
         sent && alongText(sent, request.folder?.inside),
@@ -160,7 +167,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       else if (sent !== undefined && task.members === undefined) await followFiles(cli, task)
     },
   })
-  addBatchOptions(addArrayOptions(addWorkOptions(command)))
+  addTaskArguments(cli, command, 'submit')
 }
 
 export function addRetry(cli: Cli, program: Command): void {

@@ -3,9 +3,6 @@ import type { Option } from 'commander'
 import { type CodedError, toCodedError } from '../../base/index.ts'
 import { shownText, switchKind, valueFrom } from '../../base/values/index.ts'
 
-/** Options that can be repeated take a list. */
-const LISTS: readonly string[] = ['with', 'keep', 'label', 'path', 'secret', 'env-file']
-
 export class OptionValues {
   private readonly invalid: (key: string, got: string, accepts: string) => CodedError
   private readonly placed: (key: string, text: string) => string
@@ -22,7 +19,7 @@ export class OptionValues {
       const isOn = this.accepted(key, () => valueFrom(switchKind, key, given))
       return option.negate ? !isOn : isOn
     }
-    const texts = LISTS.includes(key) ? this.texts(key, given) : [this.text(key, given)]
+    const texts = 'isList' in option && option.isList ? this.texts(key, given) : [this.text(key, given)]
     const value = this.parsed(
       option,
       key,

@@ -2,16 +2,22 @@
  * Adds what `populi.project.toml` says to the options of `run` and `submit`. Options that were typed win, and variables, `--with` and `--keep`
  * add to the file.
  */
+
 import { existsSync } from 'node:fs'
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { shownText } from '../../base/values/index.ts'
+import { isTakenBy, optionName, type TaskEntry, type TaskOption } from '../../node/task-options/index.ts'
 import type { Cli } from '../command.ts'
-import type { WorkOptions } from '../work-options.ts'
+import type { TaskFlags } from '../task-request.ts'
+import { buildFlag } from '../task-request.ts'
 import { findProject } from './find-project.ts'
 import { ProjectReader, type Setup } from './read-project.ts'
 
-/** These say how one call is answered, and not how a project is run. */
-const NOT_IN_FILE = ['json', 'data-dir', 'profile', 'dry-run', 'no-project']
+/** The flags of `run` that a project can have, although they are no task options. */
+const RUN_FLAGS = ['--tty', '--interactive', '--quiet']
+
+/** A typed option of these replaces all of them in the file. */
+const ARRAY_KINDS = ['array', 'each', 'everywhere']
 
 /** Options on the command line add to these of the file. */
 const ADDED_TO = ['env', 'envFile', 'secret', 'with', 'keep']
@@ -20,9 +26,10 @@ const ADDED_TO = ['env', 'envFile', 'secret', 'with', 'keep']
  * @param command whose options were typed.
  * @throws CodedError `project.*`
  */
-export async function withProject<Options extends WorkOptions>(
+export async function withProject<Options extends TaskFlags>(
   cli: Cli,
   command: Command,
+  entry: TaskEntry,
   options: Options & { readonly project?: boolean },
 ): Promise<Options> {
   const found = options.project === false ? undefined : findProject(cli.io)
@@ -32,23 +39,29 @@ export async function withProject<Options extends WorkOptions>(
     await cli.say(`populi: ${path} is not used, because it or its folder belongs to another account\n`)
     return options
   }
-  // `submit` has fewer options than `run`, and a file for both is valid.
-  const run = command.parent?.commands.find((one) => one.name() === 'run') ?? command
-  const known = run.options.map((option) => [option.name(), option] as const)
-  const reader = new ProjectReader(path, root, new Map(known.filter(([name]) => !NOT_IN_FILE.includes(name))))
-  const { options: inFile, shown, setup } = await reader.read()
-
+  const known = [...cli.taskOptions.map(buildFlag), ...RUN_FLAGS.map((flag) => new Option(flag))]
+  const reader = new ProjectReader(path, root, new Map(known.map((flag) => [flag.name(), flag])))
+  const { options: all, shown, setup } = await reader.read()
   const typed = Object.fromEntries(
     Object.entries(options).filter(([name]) => command.getOptionValueSource(name) === 'cli'),
-  ) as Partial<WorkOptions>
+  ) as Partial<TaskFlags>
+  const attributeOf = (option: TaskOption): string => buildFlag(option).attributeName()
+  const unused = cli.taskOptions.filter((one) => !isTakenBy(entry, one) && attributeOf(one) in all)
+  if (unused.length > 0)
+    await cli.say(`populi: \`${entry}\` does not use ${unused.map(optionName).join(', ')} of ${path}\n`)
+  const dropped = unused.map(attributeOf)
+  if (ARRAY_KINDS.some((name) => name in typed)) dropped.push(...ARRAY_KINDS)
+  else if (!ARRAY_KINDS.some((name) => all[name])) dropped.push('atOnce')
+  if (all['everywhere'] === false) dropped.push('everywhere')
+  const inFile = Object.fromEntries(Object.entries(all).filter(([name]) => !dropped.includes(name)))
   const merged = merge(typed, inFile)
-  const isUsed = (name: string): boolean => !(name in typed) || ADDED_TO.includes(name)
+  const isUsed = (name: string): boolean => name in inFile && (!(name in typed) || ADDED_TO.includes(name))
   const sets = [...shown].flatMap(([name, text]) =>
     isUsed(name) && name !== 'files' && text !== '' ? text : [],
   )
   cli.project = effectText(path, sets, merged.files === true, setup)
   // A command of the project may be the one that makes them.
-  const { with: also = [] }: Partial<WorkOptions> = inFile
+  const { with: also = [] }: Partial<TaskFlags> = inFile
   const unmade = also.filter((one) => !/[*?[]/.test(one) && !existsSync(one))
   return { ...options, ...merged, projectFolder: { path: root, setup, unmade } }
 }
@@ -67,7 +80,7 @@ function effectText(
 }
 
 /** `--cwd` names a folder of the other machine, and `--files` the copy of this one. If both are given, the typed one counts. */
-function merge(typed: Partial<WorkOptions>, inFile: Partial<WorkOptions>): Partial<WorkOptions> {
+function merge(typed: Partial<TaskFlags>, inFile: Partial<TaskFlags>): Partial<TaskFlags> {
   const { files, with: also, keep = [], delete: deletes, cwd, env, envFile, secret, ...rest } = inFile
   const common = { ...rest, ...typed, projectVariables: { env, envFile, secret } }
   const isAsked = typed.files === true || typed.with !== undefined || typed.keep !== undefined

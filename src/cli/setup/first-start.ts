@@ -2,6 +2,7 @@
  * `populi up` on a new machine: it joins a mesh or founds one, keeps the settings in `populi.toml`, and installs the
  * service. A person is asked; a script says everything with options. A machine that is set up only starts.
  */
+
 import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import { isMacos } from '../../os/index.ts'
@@ -10,7 +11,7 @@ import { canAsk } from '../commands/expel.ts'
 import { readInvite, waiting } from '../commands/join.ts'
 import { absolutePath } from '../io.ts'
 import { keepNetworks, NETWORK_FLAGS } from './allow.ts'
-import { startInstalledService, warnOfTerminal } from './installed-service.ts'
+import { isTyped, startInstalledService, warnOfTerminal } from './installed-service.ts'
 import { introduce, nextMachine, populi } from './introduction.ts'
 import { findMembership, type Machine, refuseOtherName, repeatSetUp } from './membership.ts'
 import { proposedInterfaces } from './proposed-interfaces.ts'
@@ -105,7 +106,13 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
     if (mayServe && (await startInstalledService(cli, flags, isDetached))) return
     const left = await keepNetworks(cli, flags, isDetached)
     try {
-      return await foreground(left, mayServe && !isDetached ? () => warnOfTerminal(cli, left) : undefined)
+      return await foreground(left, async () => {
+        if (mayServe && !isDetached) await warnOfTerminal(cli, left)
+        if (left.peerPort !== undefined && !cli.json && (isDetached || isTyped(cli)))
+          await cli.say(
+            `--peer-port counts for this run only. To keep it, write port = ${left.peerPort} under [peer] in ${cli.dataDir}/populi.toml.\n`,
+          )
+      })
     } catch (thrown) {
       const isNew = thrown instanceof CodedError && thrown.code === 'store.absent'
       if (!isNew || !canAsk(cli)) throw thrown

@@ -6,6 +6,7 @@
  * A node's record lists the features that it knows, but the record may date from before a downgrade. Therefore the answer
  * of the running process, which each peer gives when it connects, takes precedence.
  */
+
 import {
   type AuthorityStateMachine,
   type ClientCommand,
@@ -13,7 +14,7 @@ import {
   type LogFeatures,
   neededByEntry,
 } from '../../authority/index.ts'
-import { CodedError, type PeerId } from '../../base/index.ts'
+import { CodedError, optionFeature, type PeerId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { Entry, RaftCore } from '../../raft/index.ts'
 import type { NodeView } from '../control/index.ts'
@@ -69,7 +70,11 @@ export class FeatureGate {
 
   /** Whether `peer` is known to be too old for `feature`. A new machine may not have told yet what it knows. */
   lacks(peer: PeerId, feature: string): boolean {
-    return this.recordOf(peer) !== undefined && !this.knows(peer, feature)
+    const record = this.recordOf(peer)
+    // Only the record has the features of task options.
+    if (feature.startsWith(optionFeature('')))
+      return record !== undefined && !record.features?.includes(feature)
+    return record !== undefined && !this.knows(peer, feature)
   }
 
   /** The feature that has to be enabled, by an entry of its own, before the leader may propose `command`. */
@@ -90,9 +95,9 @@ export class FeatureGate {
   }
 
   /** Like `refuseUnlessKnown`, but a machine that has not told its version is no obstacle. */
-  refuseIfLacked(feature: string, among: readonly PeerId[] = this.machines()): void {
+  refuseIfLacked(feature: string, among: readonly PeerId[] = this.machines(), shownAs = feature): void {
     const lacking = among.filter((peer) => this.lacks(peer, feature))
-    if (lacking.length > 0) throw this.featureOff(feature, lacking)
+    if (lacking.length > 0) throw this.featureOff(shownAs, lacking)
   }
 
   /** An older leader could not decode the request, so this node refuses it. @throws CodedError `authority.feature_off` */

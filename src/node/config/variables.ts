@@ -41,8 +41,6 @@ const OTHER_VARIABLES: readonly string[] = [
   'POPULI_MACHINES',
   'POPULI_PORT',
   'POPULI_RANK',
-  'POPULI_RAY_LAUNCHER',
-  'POPULI_RAY_TOKEN',
   'POPULI_GIT_COMMIT',
   'POPULI_GIT_DIRTY',
   'POPULI_IMAGE_ID',
@@ -69,7 +67,11 @@ export function tellIdleVariables(
   for (const [variable, instead] of Object.entries(REPLACED_VARIABLES))
     if (isSet(variable)) logger.warn({ variable, instead }, 'this variable has no effect any more')
   const settings = Object.values(allSettings(features)).flatMap((setting) => setting.env)
-  const known = new Set([...settings, ...OTHER_VARIABLES])
+  const known = new Set([
+    ...settings,
+    ...OTHER_VARIABLES,
+    ...features.flatMap(({ variables = [] }) => variables),
+  ])
   for (const variable of Object.keys(env)) {
     if (!variable.startsWith('POPULI_') || known.has(variable) || !isSet(variable)) continue
     if (variable.startsWith(PATH_VARIABLE_PREFIX)) continue

@@ -122,7 +122,7 @@ const BY_BUS = 'PCI_BUS_ID'
 
 /**
  * The variables with which ROCm shows a command these AMD GPUs and no others. ROCm's runtime filters first, and HIP
- * numbers the rest from 0. Some versions of Ray refuse `ROCR_VISIBLE_DEVICES`, so other tasks do not get it.
+ * numbers the rest from 0. Some frameworks refuse `ROCR_VISIBLE_DEVICES`, so other tasks do not get it.
  */
 export function visibleAmdDevices(own: readonly Gpu[]): Variables {
   const [first, second] = own

@@ -6,6 +6,7 @@ import {
   LIMITS,
   type NodeId,
   type PeerId,
+  pickLauncher,
   type ScopeId,
   type TaskId,
   taskId,
@@ -48,7 +49,7 @@ import type { Switches } from '../policy/switches.ts'
 import { membersNow } from '../submitter/array-members.ts'
 import { cancelAndWait } from '../submitter/cancelling.ts'
 import { explanationView, stateText } from '../submitter/explaining.ts'
-import { acceptedGroup, groupFields, withRayToken } from '../submitter/group-request.ts'
+import { acceptedGroup, groupFields } from '../submitter/group-request.ts'
 import { batchFields } from '../submitter/new-task.ts'
 import { checkRequestedNode, fallbackOf } from '../submitter/placing.ts'
 import { repeatedTask } from '../submitter/repeated-task.ts'
@@ -554,16 +555,18 @@ export class LocalControl implements CoreHandlers {
   }
 
   /** @returns the request as this node submits it. */
-  accepted(asked: RunRequest): RunRequest {
+  accepted(given: RunRequest): RunRequest {
+    const asked = this.init.node.hooks.all('admit').reduce((request, admit) => admit(request), given)
     const request = { ...asked, on: asked.on === undefined ? undefined : this.existing(asked.on) }
     const { config, book, self } = this.init
     if (config.witness) throw new CodedError('node.witness')
     const { on, demand = {} } = request
     const known = book.names()
-    const group = withRayToken(asked)
-    if (group.machines !== undefined) {
+    if (asked.machines !== undefined) {
       if (!config.hasGroups) throw new CodedError('task.groups_off')
-      return acceptedGroup(group, known, (typed) => this.existing(typed))
+      if (pickLauncher(asked) && !this.init.node.hooks.one('rankCommand'))
+        throw new CodedError('wire.unknown_type', { what: 'option', got: 'launcher' })
+      return acceptedGroup(asked, known, (typed) => this.existing(typed))
     }
     const policy = fallbackOf({ ...request, demand }, self.nodeId)
     const isForeign = on !== undefined && !known.some((name) => name === on)

@@ -11,10 +11,10 @@ import type { Call } from '../control/call.ts'
 import type { BannerView } from '../control/views/node-view.ts'
 import type { RunEvent, RunRequest, TaskView } from '../control/views/task-view.ts'
 import type { Family } from '../events/metric-family.ts'
-import type { Sleepers } from '../submitter/candidates.ts'
-import type { Homecomings } from '../submitter/submitter-context.ts'
+import type { PlacementFilter, Sleepers } from '../submitter/candidates.ts'
+import type { Homecomings, SubmitterContext } from '../submitter/submitter-context.ts'
 import type { TaskSecrets } from '../submitter/task-secrets.ts'
-import type { ArtifactFolders, Executor, TaskFiles } from '../worker/worker-context.ts'
+import type { Executor, Prestart, TaskFiles } from '../worker/worker-context.ts'
 
 export interface Hooks {
   /** The core has started and takes work. The façade does not listen yet. */
@@ -54,6 +54,11 @@ export interface Hooks {
   /** Whether this node runs the scheduled tasks that this machine has written. */
   readonly runsSchedulesOf?: (author: PeerId) => boolean
 
+  /** Checks or changes a request of `run` or `submit`. A dry run and a keeper call it again. @throws CodedError */
+  readonly admit?: (request: RunRequest) => RunRequest
+  readonly filter?: PlacementFilter
+  readonly prestart?: Prestart
+
   /** Answers a call about a task that is not in this node's journal. The first feature that returns a promise has it. */
   readonly answerForTask?: (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
   /** Tasks that were typed here and belong to another machine. */
@@ -73,7 +78,7 @@ export interface Hooks {
   readonly taskFiles?: TaskFiles
   readonly homecomings?: Homecomings
   readonly secrets?: TaskSecrets
-  readonly artifacts?: ArtifactFolders
+  readonly rankCommand?: SubmitterContext['rankCommand']
   readonly sleepers?: Sleepers
   /** While `isCut` is set, the node neither listens nor connects. */
   readonly absence?: { readonly isCut: boolean; warnings(): readonly CodedError[] }

@@ -3,7 +3,16 @@
  */
 
 import type { Amount, GpuKind } from '../../base/index.ts'
-import { GPU_KINDS, LIMITS, NO_AMOUNT, type PeerId, plus, REASONS, type Reason } from '../../base/index.ts'
+import {
+  GPU_KINDS,
+  LIMITS,
+  NO_AMOUNT,
+  type PeerId,
+  plus,
+  REASONS,
+  type Reason,
+  type Resources,
+} from '../../base/index.ts'
 import {
   hasUnreliableClock,
   isFrozen,
@@ -27,6 +36,9 @@ export interface Sleepers {
   /** Called again and again while work waits for the machine. */
   want(peer: PeerId): void
 }
+
+/** For a task with `resources.extra`: why this machine cannot run it, if it cannot. Must be pure. */
+export type PlacementFilter = (resources: Resources, machine: NodeRecord) => string | undefined
 
 /** Everything that a node knows of the mesh when it places a task. */
 export interface MeshFacts {

@@ -1,7 +1,6 @@
 /** Passes the output of a member on to its group, in whole lines that begin with the name of its machine. */
-import { LIMITS, type TaskId } from '../../base/index.ts'
+import { LIMITS, pickLauncher, type TaskId } from '../../base/index.ts'
 import { membershipOf, type TaskRecord } from '../../task/index.ts'
-import { isRayHead } from './ray-command.ts'
 import type { Submission } from './submission.ts'
 import type { Report } from './task-reader.ts'
 
@@ -13,13 +12,13 @@ export function memberReader(
   const membership = membershipOf(work)
   if (membership === undefined) return undefined
   const lines = { stdout: new LabelledLines(`[${on}] `), stderr: new LabelledLines(`[${on}] `) }
-  // With Ray only the head runs the command, so its standard output stays fit for a file or a pipe.
-  const unchanged = isRayHead(work) ? 'stdout' : undefined
   return async (event) => {
     const group = find(membership.taskId)
     if (event.type === 'output') {
       const { stream, chunk } = event
-      await group?.print(stream, stream === unchanged ? chunk : lines[stream].take(chunk))
+      // With a launcher only rank 0 runs the command, so its standard output needs no labels.
+      const isPlain = stream === 'stdout' && membership.rank === 0 && pickLauncher(group?.task.record.group)
+      await group?.print(stream, isPlain ? chunk : lines[stream].take(chunk))
     }
     if (event.type === 'result')
       for (const stream of ['stdout', 'stderr'] as const) await group?.print(stream, lines[stream].end())

@@ -1,12 +1,12 @@
 /** Makes a group of a request for several machines, and the tasks of its members. */
-import { randomBytes } from 'node:crypto'
-import { CodedError, LIMITS, nodeId, present } from '../../base/index.ts'
+
+import { CodedError, LIMITS, nodeId, pickLauncher, present } from '../../base/index.ts'
 import { commandOf, membersOf, type TaskRecord } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import { nameOfWork } from '../events/task-facts.ts'
 import type { NewTask } from './new-task.ts'
 import { checkRequestedNode } from './placing.ts'
-import { RAY_TOKEN, rayCommand, rayParts } from './ray-command.ts'
+import type { SubmitterContext } from './submitter-context.ts'
 
 /**
  * @param existing returns the name of the node that the user means.
@@ -38,22 +38,11 @@ export function acceptedGroup(
   throw new CodedError('input.invalid', { field: '--on', got: on, accepts })
 }
 
-/** Gives a request with `--ray` a new token. @throws CodedError `task.ray_needs_machines`, `task.ray_program_unclear` */
-export function withRayToken(request: RunRequest): RunRequest {
-  if (request.ray !== true) return request
-  if (request.machines === undefined) throw new CodedError('task.ray_needs_machines')
-  rayParts(request.argv)
-  return {
-    ...request,
-    secrets: { ...request.secrets, [RAY_TOKEN]: '' },
-    secretValues: { ...request.secretValues, [RAY_TOKEN]: randomBytes(32).toString('hex') },
-  }
-}
-
 const namesIn = (on: string): readonly string[] => on.split(/[\s,]+/).filter((name) => name !== '')
 
 /** The fields in which a group differs from another task. Its work type keeps it off overlay networks. */
-export function groupFields({ machines: size, on, demand, ray }: RunRequest): Partial<NewTask> {
+export function groupFields(request: RunRequest): Partial<NewTask> {
+  const { machines: size, on, demand } = request
   if (size === undefined) return {}
   return {
     on: undefined,
@@ -64,17 +53,17 @@ export function groupFields({ machines: size, on, demand, ray }: RunRequest): Pa
       on: on === undefined ? undefined : namesIn(on).map(nodeId),
       rounds: 0,
       members: [],
-      ...(ray && { ray }),
+      ...pickLauncher(request),
     },
   }
 }
 
-export function memberTask(group: TaskRecord, rank: number): NewTask {
+export function memberTask({ rankCommand }: SubmitterContext, group: TaskRecord, rank: number): NewTask {
   const { attached, deadlineUnixMs, folder, name = nameOfWork(group.work) } = group
   const members = membersOf(group)
   const { taskId, nodeId: on } = present(members[rank], 'a member')
   const typed = present(commandOf(group.work), 'the command of a group')
-  const command = group.group?.ray === true ? rayCommand(typed, on, group.demand.resources) : typed
+  const command = rankCommand?.(group, typed, on) ?? typed
   const suffix = `[${rank}]`
   // The group has had its turn in the session.
   const { queue: _, ...demand } = group.demand

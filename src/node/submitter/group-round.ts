@@ -99,7 +99,7 @@ class GroupRound {
       const next = states.every(isSeated) ? missing.shift() : undefined
       const first = answers.get(present(ranks[0], 'rank 0'))
       if (next !== undefined) {
-        this.made.set(next, this.tasks.submitWork(memberTask(this.record, ranks.indexOf(next))))
+        this.made.set(next, this.tasks.submitWork(memberTask(this.context, this.record, ranks.indexOf(next))))
         this.pauseMs = PAUSE_MS_MIN
       } else if (first?.state === 'agreed' && states.every((state) => state === 'agreed'))
         return void this.group.handle({ type: 'round-agreed', meeting: first.meeting })

@@ -34,6 +34,7 @@ export function memberOf(whole: TaskRecord, position: number, git: Git, self: No
     demand: array.atOnce === undefined && demand.noWait ? { ...demand, noWait: undefined } : demand,
     ...(machine !== undefined && { on: machine, ...fallbackOf({ on: machine }, self) }),
     ...(isFiller && { isFiller }),
+    ...(whole.keeper && { keeper: whole.keeper }),
     folder: whole.folder && {
       ...whole.folder,
       git,

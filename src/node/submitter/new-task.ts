@@ -1,36 +1,16 @@
 /** The fields with which a caller describes a task that it submits. */
 
-import type { Demand, TaskId, UnixMs } from '../../base/index.ts'
+import type { TaskId } from '../../base/index.ts'
 import { CodedError } from '../../base/index.ts'
-import type { Fallback, TaskRecord, Work } from '../../task/index.ts'
-import { newArray, takesTurns } from '../../task/index.ts'
+import type { TaskRecord } from '../../task/index.ts'
+import { newArray, type TaskSpec, takesTurns } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import { AT_ONCE_ON_SMALL_MESH } from './placing.ts'
 
 type Batch = Pick<TaskRecord, 'retries' | 'after' | 'array'>
 
-export interface NewTask extends Batch {
-  readonly work: Work
-  /** The name that people see. */
-  readonly name?: string | undefined
-  readonly partOf?: TaskRecord['partOf']
-  readonly isFiller?: boolean | undefined
-  readonly typedOn?: TaskRecord['typedOn']
-  readonly channel?: TaskRecord['channel']
-  /** The name of a node; `undefined`: any node. */
-  readonly on: string | undefined
-  readonly demand: Demand
-  readonly attached: boolean
-  readonly fallback: Fallback
-  readonly mayBind?: boolean | undefined
-  /** From the caller. Anything but a valid W3C traceparent is ignored, and a new trace begins here. */
-  readonly traceparent: string | undefined
-  readonly group?: TaskRecord['group']
-  readonly schedule?: TaskRecord['schedule']
-  readonly model?: TaskRecord['model']
-  readonly deadlineUnixMs: UnixMs | undefined
+export interface NewTask extends TaskSpec {
   /** Given when the task must have the same names at whichever node it is submitted. Otherwise the names are random. */
-  readonly folder?: TaskRecord['folder']
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey?: string } | undefined
 }
 

@@ -7,7 +7,15 @@
  * a maintenance, are noticed within a second. A task that has a place is not scanned again.
  */
 
-import { type Clock, LIMITS, type PeerId, REASONS, reservationOf, type TaskId } from '../../base/index.ts'
+import {
+  type Clock,
+  LIMITS,
+  optionFeature,
+  type PeerId,
+  REASONS,
+  reservationOf,
+  type TaskId,
+} from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import {
   type Candidate,
@@ -54,7 +62,7 @@ import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
 import type { MeshFacts } from './candidates.ts'
-import { candidatesOf, type Sleepers } from './candidates.ts'
+import { candidatesOf, type PlacementFilter, type Sleepers } from './candidates.ts'
 import { CLAIM_AFTER_MS, Claims } from './claims.ts'
 import { withPlacedTasks } from './placed-tasks.ts'
 import {
@@ -90,7 +98,10 @@ interface PlacementQueueInit extends Pick<MeshFacts, 'traits'> {
   readonly scheduler: Scheduler
   readonly functions?: FunctionExecutor
   readonly onGpusWanted: (peer: PeerId, uuids: readonly string[]) => void
-  readonly hooks: { one(name: 'sleepers'): Sleepers | undefined }
+  readonly hooks: {
+    one(name: 'sleepers'): Sleepers | undefined
+    all(name: 'filter'): readonly PlacementFilter[]
+  }
   readonly book: Pick<RosterBook, 'roleOf'>
 }
 
@@ -154,8 +165,14 @@ export class PlacementQueue {
     const mayWait = record.demand.noWait !== true || before !== undefined || isHeldBack || isInLine
     if (choice.surface === 'none' && (choice.nearest === undefined || !mayWait)) {
       const missing = missingSwitches(task, candidates, policy, this.init.config.remote.switchedOffBecause)
-      const plan = explain(place(task, candidates, policy))
-      const detail = [largestMachine(task, candidates) ?? [], plan, missing ?? []].flat().join('\n')
+      const plan = place(task, candidates, policy)
+      // The sentences of these reasons lack the sizes and names that the user needs.
+      const facts = plan.verdicts.flatMap(({ reasons, conditions }) =>
+        reasons.every((one) => one === 'gpu_too_small' || one === 'option_unmet') ? conditions : [],
+      )
+      const detail = [largestMachine(task, candidates) ?? [], facts, explain(plan), missing ?? []]
+        .flat()
+        .join('\n')
       return { type: 'unplaceable', reason: choice.reason, detail }
     }
     if (hold !== undefined) {
@@ -333,10 +350,29 @@ export class PlacementQueue {
     // An array is judged as its next member.
     const isFiller = memberKindOf(about, (member) => this.coresFor(member)) === 'filler'
     const judged = this.init.config.bindsTasks ? about : { ...about, mayBind: false }
-    const task = placementTaskOf(isFiller ? asFiller(judged) : judged)
+    const task = this.applyFilters(placementTaskOf(isFiller ? asFiller(judged) : judged))
     const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
     if (!overbooking && !this.isOutsideCanary(about)) return task
     return { ...task, ...(overbooking && { overbooking }), isOutsideCanary: this.isOutsideCanary(about) }
+  }
+
+  applyFilters(task: PlacementTask): PlacementTask {
+    const { resources } = task
+    const { extra } = resources
+    if (extra === undefined) return task
+    const rejected = this.node.membership.members().flatMap(({ peer, record }) => {
+      if (record === undefined) return []
+      const unknown = Object.keys(extra).find((name) => !record.features?.includes(optionFeature(name)))
+      const why =
+        unknown === undefined
+          ? this.init.hooks
+              .all('filter')
+              .flatMap((filter) => filter(resources, record) ?? [])
+              .join('; ')
+          : `populi there does not know the option ${unknown}`
+      return why === '' ? [] : [[peer, why] as const]
+    })
+    return { ...task, rejected: new Map(rejected) }
   }
 
   private waitingOf(record: TaskRecord): Waiting {

@@ -1,9 +1,8 @@
 /** `populi retry`: the request for a new task with the command and options of one that has ended. */
-import { CodedError } from '../../base/index.ts'
+import { CodedError, LAUNCHER_TOKEN, pickLauncher } from '../../base/index.ts'
 import { numbersOf, rangesOf } from '../../base/values/index.ts'
 import { type Command, commandOf, notCompleted, type TaskRecord } from '../../task/index.ts'
 import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
-import { RAY_TOKEN } from './ray-command.ts'
 
 /**
  * The deadline and the dependencies are left out, because they would end the new task as they have ended the old one.
@@ -20,12 +19,13 @@ export function repeatedTask(record: TaskRecord, { onlyFailed, secretValues }: R
   if (onlyFailed && record.state === 'completed') throw refused('it has completed')
   const { argv, cwd, env, timeout_ms: timeoutMs, files } = command
   // The new task gets a token of its own.
-  const { [RAY_TOKEN]: _, ...secrets } = command.secrets ?? {}
+  const { [LAUNCHER_TOKEN]: _, ...secrets } = command.secrets ?? {}
   const { inside, setup, checkpoint } = files ?? {}
   return {
     ...{ argv, cwd, env, timeoutMs, name, on, demand, fallback },
     ...(Object.keys(secrets).length > 0 && { secrets, secretValues }),
-    ...(group?.ray && { ray: true }),
+    ...pickLauncher(group),
+    keeper: record.keeper,
     ...(group && { machines: group.size, on: group.on?.join(',') }),
     ...(record.typedOn && { typedOn: record.typedOn }),
     ...(files?.owner && { copyOf: { owner: files.owner, workspace: files.workspace } }),

@@ -10,6 +10,7 @@ import {
 import type {
   Binding,
   ComeHome,
+  Command,
   EarlierAttempt,
   FilesProgress,
   JournalStore,
@@ -102,6 +103,8 @@ export interface SubmitterContext {
   readonly runsSchedulesOf: (author: PeerId) => boolean
   readonly homecomings: () => Homecomings
   readonly secrets: () => TaskSecrets
+  /** Replaces the command of one rank of a group, before it is sent to its node. */
+  readonly rankCommand?: (group: TaskRecord, command: Command, node: string) => Command | undefined
   readonly binder: Bindings
   /** See `RollCall`. */
   readonly rollCall: {

@@ -157,7 +157,7 @@ export class Submitter {
     return this.submitWork(
       {
         ...task,
-        ...(typedOn && { typedOn }),
+        ...(typedOn ? { typedOn } : request.keeper && { keeper: 'here' as const }),
         ...(model && { model }),
         ...batch,
         ...groupFields(request),

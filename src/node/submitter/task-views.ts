@@ -1,3 +1,4 @@
+import { pickLauncher } from '../../base/index.ts'
 import {
   attemptLabel,
   cancelLatencyMs,
@@ -40,7 +41,7 @@ export function taskView(record: TaskRecord): TaskView {
     ...(record.group && {
       members: record.group.members.map(({ taskId, nodeId: node }) => ({ taskId, node })),
     }),
-    ...(record.group?.ray && { ray: true }),
+    ...pickLauncher(record.group),
     leaseId: attempt?.leaseId,
     ...(attempt?.bound && record.state !== 'queued' && { bound: attempt.bound }),
     ...(attempt?.awaySinceUnixMs &&

@@ -38,7 +38,7 @@ import {
 } from './execution-spec.ts'
 import type { GroupSeat } from './group-seat.ts'
 import type { WorkerContext } from './worker-context.ts'
-import { amongOwnDevices } from './worker-context.ts'
+import { amongOwnDevices, type Prestart } from './worker-context.ts'
 
 const LINE_FEED = 0x0a
 /** A shell has not found a program. */
@@ -67,6 +67,7 @@ export class AttemptExecution {
   /** Present while the image is being fetched, or the login shell is asked. */
   private fetching: AbortController | undefined
   private imageId: string | undefined
+  private readonly prepared: ReturnType<Prestart>[] = []
   private seat: GroupSeat | undefined
   private started: Promise<void> = Promise.resolve()
   /** Lines for the user, which precede the output of the command. */
@@ -182,8 +183,9 @@ export class AttemptExecution {
       if (!(thrown instanceof CodedError)) throw thrown
       this.failedToStart(thrown)
     }
-    const close = (): void => this.init.context.artifacts?.()?.close(executionIdOf(record))
-    void Promise.resolve(this.execution?.ended).then(close)
+    void Promise.resolve(this.execution?.ended).then(() => {
+      for (const { cleanUp } of this.prepared.splice(0)) cleanUp?.()
+    })
   }
 
   /** Keeps what the command had made when this node stopped. */
@@ -260,10 +262,15 @@ export class AttemptExecution {
       owner.resources?.paths,
       context.config.paths,
     )
-    const folder = context.artifacts?.()?.open(executionIdOf(record), record.submitter)
+    const task = {
+      execution: executionIdOf(record),
+      submitter: record.submitter,
+      resources: owner.resources ?? {},
+    }
+    for (const prestart of context.prestartHooks?.() ?? []) this.prepared.push(prestart(task))
     const devices = this.devicesOf(owner, command.env)
-    const given = { ...devices, ...(folder !== undefined && { POPULI_ARTIFACTS: folder }) }
-    const own = [...context.files().foldersOf(owner), ...(folder === undefined ? [] : [folder])]
+    const given = Object.assign({}, ...this.prepared.map((one) => one.env), devices)
+    const own = [...context.files().foldersOf(owner), ...this.prepared.flatMap(({ folders = [] }) => folders)]
     const named = (owner.resources?.paths ?? []).map((name) =>
       present(context.config.paths[name], 'a named path'),
     )

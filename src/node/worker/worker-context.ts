@@ -7,6 +7,7 @@ import {
   type PeerId,
   present,
   type Reason,
+  type Resources,
 } from '../../base/index.ts'
 import type {
   DeviceFile,
@@ -112,10 +113,18 @@ export interface TaskFiles {
   leave(record: OfferRecord): Promise<void>
 }
 
-/** Gives each command its folder `$POPULI_ARTIFACTS`. */
-export interface ArtifactFolders {
-  open(execution: ExecutionId, submitter: PeerId): string
-  close(execution: ExecutionId): void
+/** Runs on the worker just before a command starts. @throws CodedError, which fails the attempt */
+export type Prestart = (task: {
+  readonly execution: ExecutionId
+  readonly submitter: PeerId
+  readonly resources: Resources
+}) => {
+  /** These override the variables of the task. */
+  readonly env?: Readonly<Record<string, string>>
+  /** Folders that a container or a sandbox mounts. */
+  readonly folders?: readonly string[]
+  /** Called when the command has ended, or has failed to start. */
+  readonly cleanUp?: () => void
 }
 
 /** For a node without the feature `files`, such as one in a simulation. */
@@ -141,7 +150,7 @@ export interface WorkerContext {
   readonly devices: TaskDevices
   readonly reservations: { readonly hasWorkAhead: boolean }
   readonly files: () => TaskFiles
-  readonly artifacts?: () => ArtifactFolders | undefined
+  readonly prestartHooks?: () => readonly Prestart[]
   readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv' | 'runsNoCommands'>
   readonly groups?: GroupSeats
   readonly authority: AuthorityClient

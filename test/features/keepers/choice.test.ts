@@ -39,7 +39,7 @@ test.each([
 
 test('a rented machine keeps a task with secrets only when the task names it', () => {
   const rented = machine('pod', { provider: 'runpod', features: ['keepers', 'secrets'] })
-  const wishes = { related: [], hasSecrets: true }
+  const wishes = { related: [], needs: ['secrets'] }
   expect(chooseKeeper([rented], { ...wishes, on: [] })).toBe('pod: it is rented, and the task has secrets')
   expect(chooseKeeper([rented], { ...wishes, on: ['pod'] })).toBe(rented)
   expect(chosen([rented])).toBe('pod')

@@ -1,11 +1,14 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
-import { WORK } from '../../../src/features/mcp/cli/submission.ts'
-import { TOOLS } from '../../../src/features/mcp/cli/tools.ts'
+import { buildTools } from '../../../src/features/mcp/cli/tools.ts'
 import { argumentsOf, schemaOf } from '../../../src/features/mcp/core/arguments.ts'
 import { cut, fitting, pageOf } from '../../../src/features/mcp/core/results.ts'
 import { agentName } from '../../../src/node/control/index.ts'
+import { allTaskOptions } from '../../../src/node/task-options/index.ts'
+
+const TOOLS = buildTools(allTaskOptions([]))
+const WORK = TOOLS['submit']?.input ?? {}
 
 test('pages of any size give the whole text', () => {
   const texts = fc.string({ unit: fc.constantFrom('a', '\n', 'é', '€', '😀', '\ufeff') })

@@ -1,4 +1,4 @@
-/** A whole feature in one file, as docs/ARCHITECTURE.md describes it: a call, a request between peers, a setting and a command. */
+/** A whole feature in one file, as docs/ARCHITECTURE.md describes it: a call, a request between peers, a setting, a command and a task option. */
 import { z } from 'zod'
 import { setting, textKind } from '../../../src/base/values/index.ts'
 import { addCommand } from '../../../src/cli/index.ts'
@@ -38,6 +38,9 @@ function create({ node, book, config, identity }: Host): Parts<typeof GREET_CALL
     handlers: {
       greet: (asked) => node.rpc.request(book.find(asked.node).peer, GREET, identity.nodeId, 60_000),
     },
+    filter: ({ extra }, { id }) => (extra?.['greet'] === id ? 'a machine does not greet itself' : undefined),
+    prestart: ({ resources: { extra: { greet } = {} } }) =>
+      greet === undefined ? {} : { env: { GREETING: `${settingsOf(config, SETTINGS).greeting}, ${greet}` } },
   }
 }
 
@@ -45,6 +48,15 @@ export const greetFeature = defineFeature({
   name: 'greet',
   calls: GREET_CALLS,
   settings: SETTINGS,
+  taskOptions: [
+    {
+      flag: '--greet <name>',
+      help: 'put a greeting for this name into $GREETING',
+      field: 'demand.resources.extra.greet',
+      since: '0.4',
+      tool: { type: 'text', help: 'whom $GREETING greets' },
+    },
+  ],
   load: async () => ({ create }),
   commands: [
     (cli, program) => {

@@ -117,6 +117,18 @@ it.each(['desk', 'box'])('no schedule is added while %s has an older version', a
   expect(err).toContain(`cannot use "schedules" yet, because these machines do not know it: ${old}`)
 })
 
+it.each(['--cores 1', '--memory 1GiB'])(
+  'D4: %s is refused while an admin would drop it as the leader',
+  async (option) => {
+    const known = new Set([...LOG_FEATURES.known].filter((name) => name !== 'reservations'))
+    const scene = await Scene.start(THREE, {}, {}, { box: { ...LOG_FEATURES, known } })
+    const { err } = await scene.type('attic', `add job --cron @daily ${option} -- x`)
+    expect(err).toContain(
+      `cannot use "${option.split(' ')[0]}" yet, because these machines do not know it: box`,
+    )
+  },
+)
+
 it('an adopted schedule outlives its first author with its variables, and one of an expelled author is shown first', async () => {
   const scene = await Scene.start(THREE)
   await scene.add('box', '--env KEY=kept -- sleep 10')

@@ -18,7 +18,14 @@ export function create(host: Host): Parts<typeof ARTIFACT_CALLS, Artifacts> {
       return add === undefined ? undefined : addElsewhere(host, id, add)
     },
     service: artifacts,
-    artifacts: artifacts.outbox,
+    prestart: ({ execution, submitter }) => {
+      const folder = artifacts.outbox.open(execution, submitter)
+      return {
+        env: { POPULI_ARTIFACTS: folder },
+        folders: [folder],
+        cleanUp: () => artifacts.outbox.close(execution),
+      }
+    },
     start: async () => {
       await artifacts.start()
       host.onStop(() => artifacts.outbox.stop())

@@ -1,13 +1,7 @@
 /** Which machines sleep, and which one keeps a task. */
 
 import type { NodeId, PeerId } from '../../../base/index.ts'
-import {
-  isFrozen,
-  knowsFeature,
-  type NodeRecord,
-  obstacleOf,
-  type Standing,
-} from '../../../membership/index.ts'
+import { isFrozen, type NodeRecord, obstacleOf, type Standing } from '../../../membership/index.ts'
 
 export interface Machine {
   readonly peer: PeerId
@@ -25,11 +19,11 @@ export const sleeps = (record: NodeRecord | undefined): boolean =>
 /** Why a machine takes no task at all. */
 export function obstacleToKeeping(
   { isAdmin, isThere, record, standing }: Machine,
-  hasSecrets = false,
+  needs: readonly string[] = [],
 ): string | undefined {
   if (!isAdmin) return 'it is no admin'
   if (!isThere || record === undefined) return 'it is out of reach'
-  if (!knowsFeature(record, 'keepers') || (hasSecrets && !knowsFeature(record, 'secrets')))
+  if (!['keepers', ...needs].every((feature) => record.features?.includes(feature)))
     return `populi ${record.version} there needs an update`
   if ((record.no_commands?.lends ?? record.remote_execute) !== true || record.remote_off === true)
     return 'it does not lend itself (`populi lend on`)'
@@ -42,18 +36,20 @@ interface Wishes {
   readonly on: readonly string[]
   /** The keepers of unfinished tasks with the same folder. */
   readonly related: readonly PeerId[]
-  readonly hasSecrets?: boolean
+  /** The protocol features of the task's options. */
+  readonly needs?: readonly string[]
 }
 
 /** Why it is not chosen without `--keeper`. */
-function obstacleToChoosing(machine: Machine, { on, hasSecrets }: Wishes): string | undefined {
+function obstacleToChoosing(machine: Machine, { on, needs = [] }: Wishes): string | undefined {
   const { record, name, standing } = machine
-  const obstacle = obstacleToKeeping(machine, hasSecrets)
+  const obstacle = obstacleToKeeping(machine, needs)
   if (obstacle !== undefined) return obstacle
   if (record?.laptop === true) return 'it has a battery'
   // The task needs the named machine anyway.
   if (on.includes(name)) return undefined
-  if (hasSecrets && typeof record?.provider === 'string') return 'it is rented, and the task has secrets'
+  if (needs.includes('secrets') && typeof record?.provider === 'string')
+    return 'it is rented, and the task has secrets'
   if (isFrozen(standing, record?.fleet_role ?? undefined)) return 'it is frozen'
   return sleeps(record) ? 'it is a machine that sleeps' : undefined
 }

@@ -25,6 +25,7 @@ import {
   workOf,
   workspaceIdOf,
 } from '../../../node/index.ts'
+import { findUsedOptions, requiredFeature } from '../../../node/task-options/index.ts'
 import { canPass } from '../../../placement/index.ts'
 import type { Anywhere } from '../../anywhere/index.ts'
 import { shortened } from '../../anywhere/spec.ts'
@@ -130,9 +131,13 @@ export class NewTasks {
     const machine = machineOf(host, peer)
     const why =
       this.obstacleHere(request) ??
-      obstacleToKeeping({ ...machine, isThere: true }, request.secrets !== undefined)
+      obstacleToKeeping({ ...machine, isThere: true }, this.requiredFeatures(request))
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: machine.name, why })
     return machine
+  }
+
+  private requiredFeatures(request: RunRequest): readonly string[] {
+    return findUsedOptions(this.init.host.taskOptions, request).flatMap((one) => requiredFeature(one) ?? [])
   }
 
   private obstacleHere(request: RunRequest): string | undefined {
@@ -221,7 +226,7 @@ export class NewTasks {
       .members()
       .filter(({ self, peer }) => !self && !node.orders.standing(peer).isRetired)
     const machines = others.map(({ peer }) => machineOf(host, peer))
-    const wishes = { on, related, hasSecrets: request.secrets !== undefined }
+    const wishes = { on, related, needs: this.requiredFeatures(request) }
     // Nothing can start before a machine returns, and then the task should not need this one.
     const later =
       isAlone &&

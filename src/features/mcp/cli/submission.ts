@@ -2,19 +2,20 @@
 
 import { existsSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
+import { Command } from 'commander'
 import type { z } from 'zod'
-import { CodedError, LIMITS, present, type TaskId } from '../../../base/index.ts'
+import { CodedError, LIMITS, type TaskId } from '../../../base/index.ts'
 import {
-  addRun,
-  buildProgram,
+  addTaskFlags,
+  buildRequest,
   type Cli,
   homeOf,
-  requestOf,
-  type WorkOptions,
+  type TaskFlags,
   withProject,
 } from '../../../cli/index.ts'
 import { alongText, sentWarnings } from '../../../cli/render/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
+import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
 import { flag, number, shellLine, text, texts } from '../core/arguments.ts'
 import { withToolNames } from '../core/hints.ts'
 import { cut } from '../core/results.ts'
@@ -31,18 +32,18 @@ export const WORK = {
       'upload the folder without what git ignores, run the command in the copy, and download the files that it creates or changes; default: true only with a populi.project.toml',
     ),
   folder: text.optional().describe('the folder for `files`, inside the project; default: the project'),
-  with: texts.optional().describe('paths in the folder to upload although git ignores them'),
-  on: text.optional().describe('the name of a machine; default: the best one'),
-  gpus: number.optional().describe('the number of GPUs; without it, the command sees none'),
-  min_vram: text.optional().describe('free memory that each GPU must have, such as 20GiB'),
-  cores: number.optional().describe('CPU cores to reserve'),
-  memory: text.optional().describe('memory to reserve, such as 8GiB'),
-  image: text.optional().describe('run in a container of this image'),
-  env: texts.optional().describe('environment variables, each as NAME=VALUE'),
-  timeout: text.optional().describe('end the command after this time, such as 90s or 2h'),
-  name: text.optional().describe('what lists call the task'),
 }
-type Work = z.output<z.ZodObject<typeof WORK>>
+type Work = z.output<z.ZodObject<typeof WORK>> & { readonly timeout?: string }
+
+/** The further arguments of `run` and `submit`. */
+export const buildToolArguments = (table: readonly TaskOption[]): z.ZodRawShape =>
+  Object.fromEntries(
+    table.flatMap((option) => {
+      const { tool } = option
+      const name = optionName(option).replaceAll('-', '_')
+      return tool ? [[name, { text, texts, number }[tool.type].optional().describe(tool.help)]] : []
+    }),
+  )
 
 /** @returns the task, and what the agent should know about it. @throws CodedError */
 export async function submit(call: AgentCall, work: Work): Promise<{ id: TaskId; notes: readonly string[] }> {
@@ -85,40 +86,38 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
   const options = await optionsOf(cli, isInSeconds ? { ...work, timeout: `${work.timeout}s` } : work)
   if (cli.project !== undefined) notes.push(cli.project)
   const env = variablesOf(options, notes)
-  const request = requestOf(cli.io, { ...options, env }, ['sh', '-c', work.command])
+  const request = buildRequest(cli, { ...options, env }, ['sh', '-c', work.command])
   if (request.machines !== undefined)
     throw new CodedError('agent.not_allowed', { what: 'run one task on several machines' })
   const { folder, fallback, name = programOf(work.command) } = request
-  // A queue mode would cancel other tasks.
-  const { queue: _, ...demand } = request.demand ?? {}
   return {
     ...request,
     name,
     on: machineFor(rights, request.on),
     // The fallback would run the command on this machine.
     fallback: rights.on !== undefined && fallback === 'local' ? undefined : fallback,
-    demand: { ...demand, session: sessionOf(agent) },
+    demand: { ...request.demand, session: sessionOf(agent) },
     folder: folder && confined(call, folder, options.projectVariables?.envFile ?? []),
     keeper: 'here',
   }
 }
 
 /** The options of `populi run` read the values, so both accept the same. */
-async function optionsOf(cli: Cli, { command: _, files, folder, ...named }: Work): Promise<WorkOptions> {
-  const command = present(buildProgram(cli, () => undefined, false, [addRun]).commands[0], 'the command run')
+async function optionsOf(cli: Cli, { command: _, files, folder, ...named }: Work): Promise<TaskFlags> {
+  const command = addTaskFlags(cli, new Command().exitOverride(), 'mcp')
   const words = Object.entries(named).flatMap(([name, value]) =>
-    [value ?? []].flat().map((one) => `--${name.replace('_', '-')}=${one}`),
+    [value ?? []].flat().map((one) => `--${name.replaceAll('_', '-')}=${one}`),
   )
   command.parseOptions((files ?? folder !== undefined) ? [...words, '--files'] : words)
-  const options = await withProject(cli, command, command.opts<WorkOptions>())
+  const options = await withProject(cli, command, 'mcp', command.opts<TaskFlags>())
   if (files !== false) return options
   const { with: _with, keep: _keep, checkpoint: _checkpoint, ...rest } = options
-  return { ...rest, files: false, delete: false }
+  return { ...rest, files: false, delete: false, followEdits: false, sharedFolder: false }
 }
 
 /** The secrets of the project file are left out instead of refused, because most of its commands need none. */
 function variablesOf(
-  { env = {}, projectVariables = {} }: WorkOptions,
+  { env = {}, projectVariables = {} }: TaskFlags,
   notes: string[],
 ): Record<string, string> {
   if (Object.values(env).includes(null))

@@ -1,15 +1,17 @@
 /** The tools of an agent. Their descriptions are constants, so nothing that a task or a machine says becomes an instruction. */
+
 import type { z } from 'zod'
 import { CodedError, LIMITS, MiB, type TaskId, toCodedError } from '../../../base/index.ts'
 import { sentenceOf } from '../../../cli/render/index.ts'
 import type { TaskDetailView } from '../../../node/control/index.ts'
+import type { TaskOption } from '../../../node/task-options/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import { argumentsOf, number, text } from '../core/arguments.ts'
 import { fitting } from '../core/results.ts'
 import { isOfAgent } from '../core/rights.ts'
 import { type AgentCall, within } from './agent-call.ts'
-import { allowedPath, submit, WORK } from './submission.ts'
+import { allowedPath, buildToolArguments, submit, WORK } from './submission.ts'
 import { briefOf, commandOf, outputOf, reportOf, reportWithOutput } from './task-results.ts'
 
 export interface Tool {
@@ -94,12 +96,12 @@ const READING = {
   }),
 }
 
-const CHANGING = {
+const buildChangingTools = (options: Record<never, never>) => ({
   run: tool({
     description:
       'Runs a shell command on a machine of the mesh, and returns its exit code and the end of its output. If `ended` is false, the task goes on: use `wait` or `cancel`, and do not run it again.',
     readOnly: false,
-    input: { ...WORK, wait_seconds },
+    input: { ...WORK, ...options, wait_seconds },
     run: async (call, { wait_seconds: seconds, ...work }) => {
       const { id, notes } = await submit(call, work)
       return handOver(call, id, async () => {
@@ -112,7 +114,7 @@ const CHANGING = {
     description:
       'Starts a shell command on a machine of the mesh, and returns the id of its task without waiting. The task goes on after this conversation.',
     readOnly: false,
-    input: WORK,
+    input: { ...WORK, ...options },
     run: async (call, work) => {
       const { id, notes } = await submit(call, work)
       return handOver(call, id, async () => ({
@@ -146,9 +148,12 @@ const CHANGING = {
       return reportOf(call, { ...(await call.cli.client.task(taskId)), folder: fetched })
     },
   }),
-}
+})
 
-export const TOOLS: Readonly<Record<string, Tool>> = { ...READING, ...CHANGING }
+export const buildTools = (table: readonly TaskOption[]): Readonly<Record<string, Tool>> => ({
+  ...READING,
+  ...buildChangingTools(buildToolArguments(table)),
+})
 
 async function machines({ cli, rights }: AgentCall): Promise<object> {
   const [nodes, devices] = await Promise.all([cli.client.nodes(), cli.client.gpus()])

@@ -5,7 +5,7 @@ const TOOLS: Readonly<Record<string, string>> = {
   ...{ tasks: 'tasks', task: 'task', wait: 'wait', cancel: 'cancel' },
 }
 const ARGUMENT =
-  /(?<![\w-]|`populi\s[^`]*)--(files|with|on|gpus|min-vram|cores|memory|image|env|timeout|name)\b(?!-)(?: ([^`]+)(?=`))?/g
+  /(?<![\w-]|`populi\s[^`]*)--(files|with|on|gpus|gpu-kind|min-vram|cores|memory|image|env|timeout|name)\b(?!-)(?: ([^`]+)(?=`))?/g
 
 export const withToolNames = (text: string): string =>
   text

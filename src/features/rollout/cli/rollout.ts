@@ -11,9 +11,9 @@ import {
   type Reach,
   reachOptions,
   repeated,
-  sessionOption,
   turn,
 } from '../../../cli/index.ts'
+import { SESSION } from '../../../node/task-options/index.ts'
 import {
   type CanaryWish,
   GATED_FEATURES,
@@ -157,7 +157,7 @@ const stepOptions = (command: Command): Command =>
     .option(
       '--session <name>',
       'a session of `populi run --session`; can be repeated',
-      repeated(sessionOption),
+      repeated(optionOf('--session', SESSION)),
     )
     .option('--share <percent>', 'this share of all sessions', (text) =>
       numberOption('--share', 100)(text.replace(/\s*%$/, '')),

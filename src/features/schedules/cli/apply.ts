@@ -32,7 +32,7 @@ export function addApply(cli: Cli, program: Command): void {
         throw new CodedError('input.invalid', { field: 'profile', got: DEV_PROFILE, accepts })
       }
       const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
-      const { schedules, pruneRefusal } = readMeshFile(cli.io, file)
+      const { schedules, pruneRefusal } = readMeshFile(cli, file)
       if (options.prune === true && pruneRefusal !== undefined) throw pruneRefusal
       await cli.answer(await apply(cli, schedules, options), appliedText)
     },
@@ -64,7 +64,7 @@ export function addDev(cli: Cli, program: Command): void {
         })
       const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
       const { dev } = await import('./mesh-file/dev.ts')
-      await dev(cli, readMeshFile(cli.io, file))
+      await dev(cli, readMeshFile(cli, file))
     },
   }).argument(...FILE)
 }

@@ -4,51 +4,54 @@ import type { Command } from 'commander'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { durationKind } from '../../../base/values/index.ts'
 import {
-  addHardwareOptions,
-  addRetriesOption,
-  addSecretOption,
+  addTaskFlags,
+  buildRequest,
   type Cli,
-  type CliIo,
-  durationOption,
   envOption,
-  kindOptionOf,
   optionOf,
-  refuseOlderNode,
-  requestOf,
-  type WorkOptions,
+  type TaskFlags,
 } from '../../../cli/index.ts'
+import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
 import type { GivenSchedule } from '../spec.ts'
 
 /** A missed nightly run can catch up during the following day. */
 const LATE_MS_DEFAULT = 86_400_000
 
-export interface ScheduleOptions extends WorkOptions {
+export interface ScheduleOptions extends TaskFlags {
   readonly cron: string
   readonly zone?: string
   readonly late?: number
-  readonly retries?: number
   readonly absolutePaths?: boolean
 }
 
-export function scheduleOf(io: CliIo, options: ScheduleOptions, words: readonly string[]): GivenSchedule {
-  const { argv, env, cwd, on, demand, timeoutMs } = requestOf(io, options, words)
-  const { cron, zone = zoneHere(), late: lateMs = LATE_MS_DEFAULT, retries } = options
+export function scheduleOf(
+  cli: Pick<Cli, 'io' | 'taskOptions'>,
+  options: ScheduleOptions,
+  words: readonly string[],
+): GivenSchedule {
+  const { argv, env, cwd, on, demand, timeoutMs, retries } = buildRequest(cli, options, words)
+  const { cron, zone = zoneHere(), late: lateMs = LATE_MS_DEFAULT } = options
   const secrets = options.secret?.length
     ? Object.fromEntries(options.secret.map((name) => [name, 'store']))
     : undefined
   return { argv, env, ...(secrets && { secrets }), cwd, on, demand, timeoutMs, cron, zone, lateMs, retries }
 }
 
-/** @throws CodedError `control.older_node` */
-export function refuseScheduleForOlderNode(cli: Cli, { demand, secrets }: GivenSchedule): Promise<void> {
-  return refuseOlderNode(
-    cli,
-    { '--image': demand?.resources?.image, '--secret': secrets, ...kindOptionOf(demand) },
-    '0.3',
-  )
+/** Task options that differ in a schedule. */
+const OVERRIDES: Readonly<Record<string, Partial<TaskOption>>> = {
+  on: { help: 'run the command only on this node (default: the best one at the time)' },
+  env: {
+    flag: '--env <name=value>',
+    help: 'set an environment variable for the command; can be repeated',
+    parse: envOption,
+  },
+  secret: {
+    help: 'set this variable to the value that `populi secret set` has stored on the machine of --on; can be repeated',
+  },
+  timeout: { help: 'end a run after this time' },
 }
 
-export function addScheduleOptions(command: Command): Command {
+export function addScheduleOptions({ taskOptions }: Pick<Cli, 'taskOptions'>, command: Command): Command {
   command
     .requiredOption(
       '--cron <pattern>',
@@ -63,23 +66,13 @@ export function addScheduleOptions(command: Command): Command {
       'make up for the newest missed time if it is not older than this; 0 never does (default: 24h)',
       optionOf('--late', durationKind({ minMs: 0, maxMs: LIMITS.scheduleLateMsMax })),
     )
-    .option('--on <node>', 'run the command only on this node (default: the best one at the time)')
-    .option('--env <name=value>', 'set an environment variable for the command; can be repeated', envOption)
-    .option(
-      '--cwd <folder>',
-      'working directory on the node that runs the command (default: the home folder there)',
-    )
     .option(
       '--absolute-paths',
       'allow absolute paths without --on, because every machine has them (default: only named paths, and those of the system)',
     )
-    .option(
-      '--timeout <duration>',
-      'end a run after this time',
-      durationOption('--timeout', LIMITS.commandTimeoutMsMax),
-    )
-  addSecretOption(command, 'the machine of --on')
-  return addHardwareOptions(addRetriesOption(command))
+
+  const table = taskOptions.map((option) => ({ ...option, ...OVERRIDES[optionName(option)] }))
+  return addTaskFlags({ taskOptions: table }, command, 'schedule')
 }
 
 function zoneHere(): string {

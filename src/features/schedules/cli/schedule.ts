@@ -16,6 +16,7 @@ import {
   needsShell,
   numberOption,
   printLog,
+  refuseForOlderNode,
   sayUnreplaced,
   tailOption,
   type Values,
@@ -32,12 +33,7 @@ import {
 } from '../spec.ts'
 import { firstAbsolutePath } from './absolute-paths.ts'
 import { outlookText, renderSchedule, renderSchedules, resultText, unheardText } from './render.ts'
-import {
-  addScheduleOptions,
-  refuseScheduleForOlderNode,
-  type ScheduleOptions,
-  scheduleOf,
-} from './schedule-options.ts'
+import { addScheduleOptions, type ScheduleOptions, scheduleOf } from './schedule-options.ts'
 
 const NUMBER_MAX = 2 ** 32
 
@@ -77,7 +73,7 @@ function addAdd(cli: Cli, group: Command): void {
       "populi schedule add report --cron '0 8 * * mon-fri' --zone Europe/Berlin --late 2h -- sh -c 'report | mail me'",
     ],
     run: async (options, [name = '', ...words]) => {
-      const settings = scheduleOf(cli.io, options, words)
+      const settings = scheduleOf(cli, options, words)
       refuseWhatWouldFail(settings, options)
       const replaces = options.replace === true
       await ask(cli, { does: 'add', name, settings, replaces }, outlookText)
@@ -87,7 +83,7 @@ function addAdd(cli: Cli, group: Command): void {
     .argument('<name>', 'name of the schedule')
     .argument('<command...>', 'program and its arguments; put -- before them')
     .option('--replace', 'replace the schedule of this name; its last versions are kept')
-  addScheduleOptions(command)
+  addScheduleOptions(cli, command)
 }
 
 /** These mistakes would otherwise show only at the first due time. */
@@ -237,7 +233,7 @@ async function ask(
   request: ScheduleRequest,
   render: (schedule: ScheduleView) => string,
 ): Promise<ScheduleView> {
-  if ('settings' in request) await refuseScheduleForOlderNode(cli, request.settings)
+  if ('settings' in request) await refuseForOlderNode(cli, request.settings)
   const view = await cli.clientOf(SCHEDULE_CALLS).schedules(request)
   const schedule = present(view.schedules[0], 'the schedule in the answer')
   const { noLeaderSinceUnixMs, unheardBy } = view

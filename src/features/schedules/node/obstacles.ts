@@ -29,7 +29,7 @@ function questionOf(
   // The leader places a run again when its machine is lost.
   const fallback = on === undefined ? 'local' : 'none'
   const about = { taskId: taskIds.newTaskId(), on, demand, fallback, work: workOf(settings) } as const
-  const task = placementTaskOf(node.queue.withGpuKind(about))
+  const task = node.queue.applyFilters(placementTaskOf(node.queue.withGpuKind(about)))
   // For the author, this machine is a remote one like any other.
   const surface = config.provider === undefined ? 'lan' : 'cloud'
   const candidates = node.queue.members().map(

@@ -1,6 +1,7 @@
 import type { Clock, Logger, PeerId } from '../../../base/index.ts'
 import type { NodeConfig } from '../../../node/config/index.ts'
 import type { EventSink, MeshNode, OrderKeys, RosterBook, Scheduler, TaskIds } from '../../../node/index.ts'
+import type { TaskOption } from '../../../node/task-options/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 
 /** The parts of the node that schedules use. */
@@ -16,4 +17,5 @@ export interface ScheduleContext {
   readonly events: EventSink
   readonly logger: Logger
   readonly node: MeshNode
+  readonly taskOptions?: readonly TaskOption[]
 }

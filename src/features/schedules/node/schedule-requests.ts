@@ -4,6 +4,12 @@ import type { ClientCommand, Schedule, ScheduleText, ScheduleVersion } from '../
 import { CodedError, type UnixMs } from '../../../base/index.ts'
 import { nameAmong, nearest, valueFrom } from '../../../base/values/index.ts'
 import { policyOf } from '../../../node/index.ts'
+import {
+  allTaskOptions,
+  findUsedOptions,
+  optionName,
+  requiredFeature,
+} from '../../../node/task-options/index.ts'
 import { type GivenSchedule, SCHEDULE_NAME, type ScheduleRequest, type SchedulesView } from '../spec.ts'
 import { CRON, NEW_CRON, NEW_ZONE, ZONE } from '../timetable.ts'
 import { dueAcrossVersions } from './due-times.ts'
@@ -254,11 +260,24 @@ export class ScheduleRequests {
     return this.sign(name, { ...settings, env: { ...settings.env, ...env } })
   }
 
+  /** Any admin can become the leader, and an older one would run the schedule without these options. */
+  private refuseUnknownOptions(given: GivenSchedule): void {
+    const { node, book, taskOptions = allTaskOptions([]) } = this.context
+    const admins = node.membership
+      .members()
+      .flatMap(({ peer }) => (book.isAdmin(peer) && !node.orders.standing(peer).isRetired ? peer : []))
+    for (const option of findUsedOptions(taskOptions, given)) {
+      const feature = requiredFeature(option)
+      if (feature !== undefined) node.features.refuseIfLacked(feature, admins, `--${optionName(option)}`)
+    }
+  }
+
   /** A command that no machine will ever take is refused now, and not missed at night. */
   private sign(name: string, given: Omit<Settings, 'policy'>): Omit<ScheduleText, 'author'> {
     const { config, self, keys } = this.context
     if (config.witness) throw new CodedError('node.witness')
     const settings = { ...given, policy: policyOf(config) }
+    this.refuseUnknownOptions(given)
     const signed = signSettings(keys, name, settings)
     const { machines, obstacle: why = '' } = prospectsOf(this.context, { name, settings, author: self })
     if (machines.length > 0) return signed

@@ -6,10 +6,10 @@ import {
   askUnseen,
   type Cli,
   refuseOlderNode,
-  secretNameOf,
   type Values,
 } from '../../../cli/index.ts'
 import { ago, renderTable } from '../../../cli/render/index.ts'
+import { parseSecretName } from '../../../node/task-options/index.ts'
 import { SECRET_CALLS, type StoredSecretView } from '../spec.ts'
 
 const storedNames: Values = async (clientOf) =>
@@ -28,7 +28,7 @@ export function addSecret(cli: Cli, program: Command): void {
     examples: ['populi secret set HF_TOKEN', 'pass show wandb | populi secret set WANDB_API_KEY'],
     run: async (_, [typed = '', ...more]) => {
       if (more.length > 0 || typed.includes('=')) throw new CodedError('secret.value_in_argument')
-      const name = secretNameOf('name of a secret', typed)
+      const name = parseSecretName('name of a secret', typed)
       const node = await client()
       const view = await node.setSecret({ name, value: await readValue(cli, name) })
       await cli.answer(view, () => `${name} is stored; \`--secret ${name}\` gives it to a command.\n`)
@@ -50,7 +50,7 @@ export function addSecret(cli: Cli, program: Command): void {
     examples: ['populi secret remove HF_TOKEN'],
     values: { name: storedNames },
     run: async (_, [typed = '']) => {
-      const name = secretNameOf('name of a secret', typed)
+      const name = parseSecretName('name of a secret', typed)
       await (await client()).removeSecret({ name })
       await cli.answer({ name, removed: true }, () => `${name} was removed.\n`)
     },

@@ -1,7 +1,14 @@
 /** Tasks as their owner sees them, and what a caller asks of them. */
 
 import { z } from 'zod'
-import { demandSchema, LIMITS, type NodeId, type PeerId, type TaskId } from '../../../base/index.ts'
+import {
+  demandSchema,
+  LAUNCHER_FIELDS,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  type TaskId,
+} from '../../../base/index.ts'
 import { sizeOfRanges } from '../../../base/values/index.ts'
 import {
   absent,
@@ -113,8 +120,7 @@ export const taskSchema = z.object({
   leaseId: absent(leaseIdField),
   /** For a task on several machines: its task on each of them, by rank. Empty while it waits. */
   members: optional(list(z.object({ taskId: taskIdField, node: nodeIdField }))),
-  /** The machines run Ray, and the first one the command. */
-  ray: optional(z.boolean()),
+  ...LAUNCHER_FIELDS,
   /** For a member: its array or group. */
   partOf: optional(taskIdField),
   /** For an array: the numbers of its members. Only the view of one task says how many of the unfinished ones are `running`, and how many are bound to a machine that is `away`. */
@@ -364,8 +370,7 @@ export const runRequestSchema = z.object({
   on: absent(text),
   /** The command runs on this many machines at once. `on` then names them, separated by commas. */
   machines: optional(count.min(2).max(LIMITS.groupMachinesMax)),
-  /** Those machines start Ray, and only the first one runs the command. */
-  ray: optional(z.boolean()),
+  ...LAUNCHER_FIELDS,
   /** The hardware that the task needs, and how it waits for a place. */
   demand: optional(demandSchema),
   /** The task is refused if it would bring the unfinished tasks whose sessions begin with `prefix` above `max` GPUs. Only for `submit`. */

@@ -5,6 +5,7 @@ import { expect, it } from 'vitest'
 import { processIo } from '../../../../src/cli/io.ts'
 import { absolutePathIn } from '../../../../src/features/schedules/cli/absolute-paths.ts'
 import { readMeshFile, shellLine } from '../../../../src/features/schedules/cli/mesh-file/read-mesh-file.ts'
+import { allTaskOptions } from '../../../../src/node/task-options/index.ts'
 import { cli } from '../../../cli/support.ts'
 import { folderForTest, meshFile } from './support.ts'
 
@@ -19,7 +20,10 @@ it.each([
   ['UTF-8 from Windows', FROM_WINDOWS],
   ['UTF-16', Buffer.from(FROM_WINDOWS, 'utf16le')],
 ])('the example of the manual is read in %s', (_, content) => {
-  const { schedules, devPaths } = readMeshFile(processIo(), meshFile(content))
+  const { schedules, devPaths } = readMeshFile(
+    { io: processIo(), taskOptions: allTaskOptions([]) },
+    meshFile(content),
+  )
   expect(schedules.map(({ settings }) => settings)).toMatchObject([
     {
       argv: ['sh', '-c', 'restic backup "$POPULI_PATH_PHOTOS"'],
@@ -62,7 +66,9 @@ it.each([
 
 it('a schedule can allow absolute paths', () => {
   const path = meshFile(`${WHOLE}cwd = "/srv"\nabsolute-paths = true`)
-  expect(readMeshFile(processIo(), path).schedules[0]?.settings.cwd).toBe('/srv')
+  expect(
+    readMeshFile({ io: processIo(), taskOptions: allTaskOptions([]) }, path).schedules[0]?.settings.cwd,
+  ).toBe('/srv')
 })
 
 it.each([

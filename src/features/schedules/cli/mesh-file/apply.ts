@@ -2,13 +2,12 @@
 
 import { CodedError, commandLine, LIMITS, present } from '../../../../base/index.ts'
 import { durationText as duration } from '../../../../base/values/index.ts'
-import { type Cli, sayUnreplaced } from '../../../../cli/index.ts'
+import { type Cli, refuseForOlderNode, sayUnreplaced } from '../../../../cli/index.ts'
 import { type Colour, type Paint, printable } from '../../../../cli/render/index.ts'
 import type { Client } from '../../../../node/control/index.ts'
 import { SCHEDULE_CALLS, type SchedulePlanView, type SchedulesView, type ScheduleView } from '../../spec.ts'
 import { cronWarning } from '../../timetable.ts'
 import { unheardText } from '../render.ts'
-import { refuseScheduleForOlderNode } from '../schedule-options.ts'
 import type { WantedSchedule } from './read-mesh-file.ts'
 
 export interface ApplyOptions {
@@ -29,7 +28,7 @@ export async function apply(
   wanted: readonly WantedSchedule[],
   { yes = false, prune = false }: ApplyOptions,
 ): Promise<Applied> {
-  for (const { settings } of wanted) await refuseScheduleForOlderNode(cli, settings)
+  for (const { settings } of wanted) await refuseForOlderNode(cli, settings)
   const changes = await changesFor(cli.clientOf(SCHEDULE_CALLS), wanted, prune)
   const schedules = changes.map(differenceOf)
   if (!cli.json)

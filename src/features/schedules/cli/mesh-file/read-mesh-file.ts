@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import { Command } from 'commander'
 import { type CodedError, LIMITS } from '../../../../base/index.ts'
 import { pathNameKind, pathVariable, Refused, switchKind, textKind } from '../../../../base/values/index.ts'
-import { absolutePath, type CliIo, startsInNamedPath } from '../../../../cli/index.ts'
+import { absolutePath, type Cli, startsInNamedPath } from '../../../../cli/index.ts'
 import { type GivenSchedule, SCHEDULE_NAME } from '../../spec.ts'
 import { CRON, ZONE } from '../../timetable.ts'
 import { firstAbsolutePath } from '../absolute-paths.ts'
@@ -28,13 +28,11 @@ export interface MeshFile {
   readonly devPaths: ReadonlyMap<string, string>
 }
 
-const OPTIONS = addScheduleOptions(new Command()).options
-const KEYS = ['command', ...OPTIONS.map((option) => option.name()), 'paused']
 const HEADER = '[schedules.NAME]'
 
 /** @throws CodedError `apply.*`, `input.not_text`, `limit.exceeded` */
-export function readMeshFile(io: CliIo, file = 'mesh.toml'): MeshFile {
-  const path = absolutePath(io, file)
+export function readMeshFile(cli: Pick<Cli, 'io' | 'taskOptions'>, file = 'mesh.toml'): MeshFile {
+  const path = absolutePath(cli.io, file)
   const top = Section.ofFile(path)
   if ('paths' in top.table)
     throw top.flaw(
@@ -51,10 +49,10 @@ export function readMeshFile(io: CliIo, file = 'mesh.toml'): MeshFile {
     if (seen.has(name.toLowerCase())) throw all.flaw(`there is another schedule named ${name}`, key)
     if (seen.add(name.toLowerCase()).size > LIMITS.schedulesMax)
       throw all.flaw(`a mesh can have at most ${LIMITS.schedulesMax} schedules`, key)
-    const section = all.inner(key, HEADER).allow(KEYS)
+    const section = all.inner(key, HEADER)
     return {
       name,
-      settings: settingsIn(io, section, zone),
+      settings: settingsIn(cli, section, zone),
       paused: section.optional('paused', switchKind),
       section,
     }
@@ -68,15 +66,20 @@ export function readMeshFile(io: CliIo, file = 'mesh.toml'): MeshFile {
   return { folder: dirname(path), schedules, pruneRefusal, devPaths: devPathsIn(top) }
 }
 
-function settingsIn(io: CliIo, section: Section, zoneOfFile: string | undefined): GivenSchedule {
-  const { table, values } = section
+function settingsIn(
+  cli: Pick<Cli, 'io' | 'taskOptions'>,
+  section: Section,
+  zoneOfFile: string | undefined,
+): GivenSchedule {
+  const flags = addScheduleOptions(cli, new Command()).options
+  const { table, values } = section.allow(['command', ...flags.map((flag) => flag.name()), 'paused'])
   const cron = section.required('cron', CRON)
   const zone = section.optional('zone', ZONE) ?? zoneOfFile
   if (zone === undefined)
     throw section.flaw(
       'zone is missing: expected a line such as zone = "Europe/Berlin", here or at the top of the file',
     )
-  const given = OPTIONS.flatMap((option) => {
+  const given = flags.flatMap((option) => {
     const key = option.name()
     const value = key in table && values.value(option, key, table[key])
     // A switch that is off is the same as an option that is not typed.
@@ -89,7 +92,7 @@ function settingsIn(io: CliIo, section: Section, zoneOfFile: string | undefined)
       `invalid cwd "${cwd}": expected @NAME or @NAME/folder, beside a line path = "NAME"`,
       'cwd',
     )
-  const settings = scheduleOf(io, options, commandIn(section, path))
+  const settings = scheduleOf(cli, options, commandIn(section, path))
   // `on` is no exception here, because `populi dev` ignores it.
   const found = options.absolutePaths === true ? undefined : firstAbsolutePath(settings)
   if (found === undefined) return settings

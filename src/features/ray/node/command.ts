@@ -1,13 +1,11 @@
 /** Turns the command of a group with `--ray` into that of one member, which starts the launcher with the command's own Python. */
-import { CodedError, LIMITS, type Resources } from '../../base/index.ts'
-import { RAY_LAUNCHER } from '../../os/index.ts'
-import { type Command, commandOf, membershipOf, type Work } from '../../task/index.ts'
+import { readFileSync } from 'node:fs'
+import { CodedError, LIMITS, type Resources } from '../../../base/index.ts'
+import type { Command } from '../../../task/index.ts'
+import { LAUNCHER } from '../spec.ts'
 
-/** The secret that a group with `--ray` gets from its submitter. */
-export const RAY_TOKEN = 'POPULI_RAY_TOKEN'
-
-/** The text is in a variable, so that lists of tasks and processes stay readable. */
-const LAUNCHER = 'POPULI_RAY_LAUNCHER'
+/** Read at the start, because an update may replace the file while the node runs. */
+const RAY_LAUNCHER = readFileSync(new URL('./launcher.py', import.meta.url), 'utf8')
 const LOAD_LAUNCHER = `import os; exec(os.environ["${LAUNCHER}"])`
 
 /** `NAME run PROGRAM` starts a program in the environment of a project. */
@@ -74,6 +72,3 @@ export function rayCommand(command: Command, node: string, resources: Resources 
     env: { ...command.env, [LAUNCHER]: RAY_LAUNCHER },
   }
 }
-
-export const isRayHead = (work: Work): boolean =>
-  membershipOf(work)?.rank === 0 && commandOf(work)?.env[LAUNCHER] !== undefined

@@ -1,12 +1,17 @@
-/**
- * The Python program that each machine of a group with `--ray` runs in place of the command (ADR 0092). It travels with the task, and
- * needs only the standard library of Python 3.9. Its arguments are its settings as JSON, and the command.
- *
- * The head listens on the port of the group. Each other machine connects, and they exchange lines of JSON:
- *
- *     other: its proof, name and versions → head: the port of Ray → other: it has joined → head: closes the connection at the end
- */
-export const RAY_LAUNCHER = String.raw`import sys
+"""Each machine of a group with `--ray` runs this in place of the command (ADR 0092).
+
+It is sent with the task, and needs only the standard library of Python 3.9. Its arguments are
+its settings as JSON, and the command. The head listens on the port of the group. Each other
+machine connects, and they exchange lines of JSON:
+
+    other: its proof, name and versions
+    head: the address of Ray
+    other: it has joined
+    head: closes the connection at the end
+"""
+
+# ruff: noqa: E402
+import sys
 
 # A file of the project, such as signal.py, must not replace a module of the launcher.
 sys.path = [folder for folder in sys.path if folder]
@@ -293,4 +298,3 @@ def follow(own: str) -> int:
 on_signals(lambda number, _: sys.exit(128 + number))
 set_variables()
 sys.exit((lead if os.environ["POPULI_RANK"] == "0" else follow)(versions()))
-`

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { rayCommand, rayParts } from '../../src/node/submitter/ray-command.ts'
+import { rayCommand, rayParts } from '../../../src/features/ray/node/command.ts'
 
 describe('the Python that starts Ray', () => {
   it.each([

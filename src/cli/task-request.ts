@@ -1,0 +1,127 @@
+/** Makes flags of the table of task options, and a request of their values. */
+
+import { type Command, Option } from 'commander'
+import { CodedError, LIMITS, needsNvidia, unixMs } from '../base/index.ts'
+import { pathNameIn } from '../base/values/index.ts'
+import type { RunRequest } from '../node/control/index.ts'
+import {
+  isTakenBy,
+  optionName,
+  type TaskEntry,
+  type TaskOption,
+  writeField,
+} from '../node/task-options/index.ts'
+import type { ArrayOptions } from './array-options.ts'
+import type { Cli } from './command.ts'
+import { type FolderOptions, folderOf } from './folder-options.ts'
+import { absolutePath, type CliIo } from './io.ts'
+import { choiceOption, deadlineOption, optionOf, repeated } from './options.ts'
+import { plainVariables, type VariableOptions } from './variable-options.ts'
+
+/** The parsed flags. Only those that the command line itself reads are listed. */
+export interface TaskFlags extends ArrayOptions, FolderOptions, VariableOptions {
+  readonly on?: string | undefined
+  readonly machines?: number
+  readonly image?: string
+  readonly path?: readonly string[]
+  /** As typed, because its meaning depends on the current time. */
+  readonly deadline?: string
+}
+
+export function buildFlag(option: TaskOption): Option {
+  const { kind, choices, isList } = option
+  const [flag, name] = [
+    Object.assign(new Option(option.flag, option.help), { isList }),
+    `--${optionName(option)}`,
+  ]
+  if (option.parse) return flag.argParser(option.parse)
+  const parse: ((text: string) => unknown) | undefined = choices
+    ? choiceOption(name, choices)
+    : kind && optionOf(name, kind)
+  if (isList) return flag.argParser(repeated(parse ?? String))
+  return parse ? flag.argParser(parse) : flag
+}
+
+export function addTaskFlags(
+  { taskOptions }: Pick<Cli, 'taskOptions'>,
+  command: Command,
+  entry: TaskEntry,
+): Command {
+  for (const option of taskOptions) if (isTakenBy(entry, option)) command.addOption(buildFlag(option))
+  return command
+}
+
+/** The arguments and flags that `run` and `submit` have in common. */
+export const addTaskArguments = (cli: Cli, command: Command, entry: TaskEntry): Command =>
+  addTaskFlags(cli, command, entry)
+    .argument('<command...>', 'program and its arguments; put -- before them')
+    .option('--no-project', 'ignore the `populi.project.toml` of this folder or of one above it')
+    .passThroughOptions()
+
+/** Secrets, arrays and dependencies need I/O, so the callers add them. @throws CodedError `input.invalid` */
+export function buildRequest(
+  { io, taskOptions }: Pick<Cli, 'io' | 'taskOptions'>,
+  options: TaskFlags,
+  argv: readonly string[],
+): RunRequest {
+  if (argv[0] === '')
+    throw new CodedError('input.invalid', {
+      field: 'command',
+      got: '',
+      accepts: 'a program and its arguments, such as `populi run -- ls -l`',
+    })
+  const { cwd, deadline, on = '' } = options
+  const { machines = Math.max(1, on.split(',').filter((name) => name.trim() !== '').length) } = options
+  const request: RunRequest = {
+    argv,
+    cwd: cwd === undefined || startsInNamedPath(options) ? cwd : absolutePath(io, cwd),
+    env: plainVariables(options),
+    on: undefined,
+    timeoutMs: undefined,
+    demand: {},
+    ...(machines > 1 && { machines }),
+    deadlineUnixMs:
+      deadline === undefined
+        ? undefined
+        : unixMs(deadlineOption('--deadline', LIMITS.commandTimeoutMsMax, io)(deadline)),
+    traceparent: traceparentOf(io),
+    ...folderOf(io, options),
+  }
+  for (const option of taskOptions.filter(({ isDerived }) => !isDerived)) {
+    const flag = new Option(option.flag)
+    const given: unknown = Object(options)[flag.attributeName()]
+    const value = flag.negate ? given === false : given
+    if (value !== undefined && value !== false) writeField(request, option, value)
+  }
+  const { resources = {} } = request.demand ?? {}
+  if (resources.gpu_kind === 'amd' && needsNvidia(resources))
+    throw new CodedError('input.invalid', {
+      field: '--gpu-kind',
+      got: 'amd',
+      accepts: 'nvidia, because --min-driver, --min-cuda and --same-nvlink are about its GPUs',
+    })
+  return request
+}
+
+export const startsInNamedPath = ({ cwd = '', path = [] }: TaskFlags): boolean =>
+  cwd.startsWith('@') && path.includes(pathNameIn(cwd) ?? '')
+
+/** The trace context of the caller. The node ignores a malformed one (W3C Trace Context §3.2). */
+function traceparentOf({ env }: CliIo): string | undefined {
+  const given = env['TRACEPARENT']
+  return given === undefined || given.length > LIMITS.traceparentCharsMax ? undefined : given
+}
+
+/** The options that the short help of `run` and `submit` shows. */
+export const USUAL_OPTIONS = [
+  '--on',
+  '--gpus',
+  '--min-vram',
+  '--files',
+  '--with',
+  '--image',
+  '--env',
+  '--env-file',
+  '--name',
+  '--timeout',
+]

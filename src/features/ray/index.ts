@@ -1,0 +1,13 @@
+/** `--ray` starts a Ray cluster on the machines of a group (ADR 0092). */
+
+import { LAUNCHER_TOKEN } from '../../base/index.ts'
+import { defineFeature } from '../feature.ts'
+import { LAUNCHER, RAY_OPTION } from './spec.ts'
+
+export const rayFeature = defineFeature({
+  name: 'ray',
+  calls: {},
+  taskOptions: [RAY_OPTION],
+  variables: [LAUNCHER, LAUNCHER_TOKEN],
+  load: () => import('./node/index.ts'),
+})

@@ -1,0 +1,12 @@
+import type { TaskOption } from '../../node/task-options/index.ts'
+
+/** The variable with the code of the launcher, which would make lists of processes unreadable as an argument. */
+export const LAUNCHER = 'POPULI_RAY_LAUNCHER'
+
+export const RAY_OPTION: TaskOption = {
+  flag: '--ray',
+  help: 'with `--machines`: start Ray on all of them, and run the command once, on the head',
+  field: 'ray',
+  entries: ['run', 'submit'],
+  since: '0.3',
+}

@@ -1,0 +1,25 @@
+/** task-options: the table of the options that a task can have. */
+
+import { CORE_TASK_OPTIONS } from './core-options.ts'
+import type { TaskOption } from './task-option.ts'
+
+export { type ArrayIndices, type Dependencies, parseSecretName, SESSION, TASK_NAME } from './parsers.ts'
+export {
+  findUsedOptions,
+  isTakenBy,
+  optionName,
+  readField,
+  requiredFeature,
+  type TaskEntry,
+  type TaskOption,
+  writeField,
+} from './task-option.ts'
+
+export interface TaskOptionsOwner {
+  readonly taskOptions?: readonly TaskOption[]
+}
+
+export const allTaskOptions = (features: readonly TaskOptionsOwner[]): readonly TaskOption[] => [
+  ...CORE_TASK_OPTIONS,
+  ...features.flatMap(({ taskOptions = [] }) => taskOptions),
+]

@@ -1,0 +1,123 @@
+/** Parsers for the values of task options. Each throws CodedError `input.invalid`. */
+
+import { CodedError, GPU_KIND_CHOICES, IMAGE_NAME, LIMITS } from '../../base/index.ts'
+import {
+  choiceKind,
+  labelsKind,
+  pathNamesKind,
+  type Ranges,
+  Refused,
+  rangesKind,
+  textKind,
+  valueFrom,
+  wholeKind,
+  wordKind,
+} from '../../base/values/index.ts'
+import { secretName } from '../control/views/task-view.ts'
+
+export const TASK_NAME = textKind(`1 to ${LIMITS.taskNameCharsMax} characters`, LIMITS.taskNameCharsMax)
+export const SESSION = textKind(`1 to ${LIMITS.sessionCharsMax} characters`, LIMITS.sessionCharsMax)
+export const AT_ONCE = wholeKind(1, LIMITS.arrayAtOnceMax)
+
+export const VERSION = wordKind('a version number such as 550.54', (text) =>
+  /^\d{1,5}(\.\d{1,5}){0,3}$/.test(text) ? text : new Refused(),
+)
+
+/** Registry, path, tag and digest, as both engines read them. */
+const REFERENCE =
+  /^(([\w.-]+[.:][\w.-]+|\[[\w:]+\](:\d+)?)\/)?[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*(:\w[\w.-]*)?(@\w+:[0-9a-f]+)?$/
+
+export const IMAGE = wordKind(
+  'the name of an image, such as pytorch/pytorch or ghcr.io/team/app:1.2',
+  (text) => {
+    const name = text.replace(/^docker:\/\//, '')
+    const isValid = name.length <= LIMITS.imageNameCharsMax && IMAGE_NAME.test(name) && REFERENCE.test(name)
+    return isValid
+      ? name
+      : new Refused(/[A-Z]/.test(name) ? 'only a tag may have capital letters' : undefined)
+  },
+)
+
+const OTHER_NAMES_OF_KINDS = new Map(Object.entries({ cuda: 'nvidia', rocm: 'amd', radeon: 'amd' }))
+
+export const parseGpuKind = (text: string): string =>
+  valueFrom(choiceKind(GPU_KIND_CHOICES), '--gpu-kind', OTHER_NAMES_OF_KINDS.get(text.toLowerCase()) ?? text)
+
+export function parseLabels(text: string, before: readonly string[] = []): readonly string[] {
+  const labels = valueFrom(labelsKind, '--label', text)
+  return valueFrom(labelsKind, '--label', [...before, ...(labels.length === 0 ? [''] : labels)])
+}
+
+export function parsePathNames(text: string, before: readonly string[] = []): readonly string[] {
+  const names = valueFrom(pathNamesKind, '--path', text)
+  return valueFrom(pathNamesKind, '--path', [...new Set([...before, ...(names.length === 0 ? [''] : names)])])
+}
+
+/** @throws CodedError `input.invalid`, which does not repeat the text, because it could be a value. */
+export function parseSecretName(field: string, text: string): string {
+  if (secretName.safeParse(text).success) return text
+  const accepts = 'the name of a variable, such as HF_TOKEN'
+  throw new CodedError('input.invalid', { field, got: '…', accepts })
+}
+
+export function parseVariable(
+  text: string,
+  before: Readonly<Record<string, string | null>> = {},
+): Readonly<Record<string, string | null>> {
+  if (secretName.safeParse(text).success) return { ...before, [text]: null }
+  const at = text.indexOf('=')
+  if (at > 0) return { ...before, [text.slice(0, at)]: text.slice(at + 1) }
+  throw new CodedError('input.invalid', { field: '--env', got: '…', accepts: 'NAME=VALUE or NAME' })
+}
+
+export const parseSecrets = (text: string, before: readonly string[] = []): readonly string[] => [
+  ...before,
+  parseSecretName('--secret', text),
+]
+
+export function parseEach(file: string, before: string | undefined): string {
+  if (before === undefined) return file
+  throw new CodedError('input.invalid', {
+    field: '--each',
+    got: file,
+    accepts: 'one list; `cat A B | populi submit --each -` joins two',
+  })
+}
+
+export interface ArrayIndices {
+  readonly indices: Ranges
+  readonly atOnce: number | undefined
+}
+
+export function parseArray(text: string): ArrayIndices {
+  const [, numbers = text, atOnce] = /^(.*)%\s*(\d+)\s*$/.exec(text) ?? []
+  const indices = valueFrom(rangesKind(LIMITS.arrayMembersMax), '--array', numbers)
+  return { indices, atOnce: atOnce === undefined ? undefined : valueFrom(AT_ONCE, '--at-once', atOnce) }
+}
+
+export type Dependencies = readonly { readonly typed: string; readonly anyEnd: boolean }[]
+
+/** Slurm's `afterok:1:2` and `afterany:1:2` in our form. */
+function fromSlurm(part: string): readonly string[] {
+  const [kind, ...ids] = part.toLowerCase().split(':')
+  if (ids.length === 0 || (kind !== 'afterok' && kind !== 'afterany')) return [part]
+  return ids.map((id) => (kind === 'afterany' ? `${id}:any` : id))
+}
+
+const DEPENDENCIES = wordKind(
+  'a task from `populi tasks`, such as 4711, 4711:any, download or last',
+  (text) => {
+    const parts = text.split(/[ ,]+/).flatMap(fromSlurm)
+    // `4711:ok` is more likely a wrong condition than a name.
+    if (parts.some((part) => /^(:|$)|^\d+:(?!any$)/i.test(part))) return new Refused()
+    return parts.map((part) => ({ typed: part.replace(/:any$/i, ''), anyEnd: /:any$/i.test(part) }))
+  },
+)
+
+export function parseDependencies(text: string, before: Dependencies = []): Dependencies {
+  const all = [...before, ...valueFrom(DEPENDENCIES, '--after', text)]
+  const got = new Set(all.map(({ typed }) => typed)).size
+  const max = LIMITS.dependenciesMax
+  if (got > max) throw new CodedError('limit.exceeded', { what: 'the number of tasks in --after', got, max })
+  return all
+}

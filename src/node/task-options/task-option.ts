@@ -1,0 +1,66 @@
+/** The declaration of a task option. Flags, TOML keys, MCP arguments and version checks derive from it (ADR 0101). */
+
+import { optionFeature, type ProtocolFeature } from '../../base/index.ts'
+import type { ValueKind } from '../../base/values/index.ts'
+
+/** A way to start a task. The Python package uses `submit`, and `mesh.toml` uses `schedule`. */
+export type TaskEntry = 'run' | 'submit' | 'shell' | 'schedule' | 'mcp' | 'exec'
+
+export const DEFAULT_ENTRIES: readonly TaskEntry[] = ['run', 'submit', 'shell', 'schedule', 'mcp']
+
+export interface TaskOption {
+  /** Such as `--gpus <n>`. */
+  readonly flag: string
+  readonly help: string
+  /** The path of its value in a request. A new option uses `demand.resources.extra.NAME`, which needs no change of a schema. */
+  readonly field: string
+  /** Default: `DEFAULT_ENTRIES`. */
+  readonly entries?: readonly TaskEntry[]
+  /** One of these three parses the value. Without any, it stays a text. */
+  readonly kind?: ValueKind<unknown>
+  readonly choices?: readonly string[]
+  parse?(text: string, before: unknown): unknown
+  /** The flag can be repeated, and the TOML key takes a list. */
+  readonly isList?: true
+  /** The command line computes the field from several options, instead of copying the value. */
+  readonly isDerived?: true
+  readonly isDroppedByRetry?: true
+  /** The oldest version of the local node that reads the field. */
+  readonly since?: '0.2' | '0.3' | '0.4'
+  /** The protocol feature without which a keeper or the leader would drop the field. */
+  readonly needs?: ProtocolFeature
+  /** Limits `since` and `needs` to some values of the field. */
+  isUsed?(value: unknown): boolean
+  /** How an error names that use, if the flag alone would mislead. */
+  readonly usedAs?: string
+  /** Makes it an argument of the MCP tools. Without this, an agent gets it only from the project file. */
+  readonly tool?: { readonly type: 'text' | 'texts' | 'number'; readonly help: string }
+}
+
+/** Such as `gpus`. */
+export const optionName = ({ flag }: TaskOption): string => flag.slice(2).replace(/ .*/, '')
+
+export const isTakenBy = (entry: TaskEntry, { entries = DEFAULT_ENTRIES }: TaskOption): boolean =>
+  entries.includes(entry)
+
+export function requiredFeature({ field, needs }: TaskOption): string | undefined {
+  const [, name] = field.split('.extra.')
+  return name === undefined ? needs : optionFeature(name)
+}
+
+export const readField = (request: object, { field }: TaskOption): unknown =>
+  field.split('.').reduce<unknown>((holder, key) => Object(holder)[key], request)
+
+export function writeField(request: object, { field }: TaskOption, value: unknown): void {
+  const keys = field.split('.')
+  keys.reduce((holder, key, at) => {
+    holder[key] = at === keys.length - 1 ? value : { ...holder[key] }
+    return holder[key]
+  }, Object(request))
+}
+
+export const findUsedOptions = (table: readonly TaskOption[], request: object): readonly TaskOption[] =>
+  table.filter((option) => {
+    const value = readField(request, option)
+    return value !== undefined && (option.isUsed?.(value) ?? true)
+  })
