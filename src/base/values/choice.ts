@@ -1,11 +1,11 @@
 import { nearest } from './nearest.ts'
 import { Refused, type ValueKind, wordKind } from './value.ts'
 
-/** One of `words`, in capital or small letters. */
+/** One of `words`, in capital or small letters. Of words that differ only in case, the exact one wins. */
 export function choiceKind<Word extends string>(words: readonly Word[]): ValueKind<Word> {
   return wordKind(`one of ${words.join(', ')}`, (text) => {
     const typed = text.toLowerCase()
-    const chosen = words.find((word) => word.toLowerCase() === typed)
+    const chosen = words.find((word) => word === text) ?? words.find((word) => word.toLowerCase() === typed)
     if (chosen !== undefined) return chosen
     const meant = nearest(typed, words)
     return new Refused(meant === undefined ? undefined : `did you mean ${meant}?`)

@@ -63,7 +63,7 @@ export class ForeignUse {
     return this.users.get(uuid)?.isSmall === true
   }
 
-  /** Whether a foreign program has used the device for at least `ms` and still does. */
+  /** Whether a foreign program has used the device for at least `ms` and still does. `now` must be that of the last `observe`. */
   isOldOn(uuid: string, ms: number, now: BootMs): boolean {
     const use = this.users.get(uuid)
     return use?.seenAt === now && now - use.since >= ms

@@ -5,6 +5,7 @@
  */
 
 import {
+  type BootMs,
   type Clock,
   CodedError,
   type ExecutionId,
@@ -140,9 +141,10 @@ export class Gpus implements TaskDevices {
       if (this.health.observe(look.devices, clock.wall())) this.save()
     } else if (look.state !== 'silent') this.probed[kind] = []
     this.found = this.forTasks()
-    this.foreign.observe(this.found, (uuid) => this.ledger.holdersOf(uuid).length > 0, clock.now())
+    const now = clock.now()
+    this.foreign.observe(this.found, (uuid) => this.ledger.holdersOf(uuid).length > 0, now)
     this.refresh()
-    this.yieldDevices()
+    this.yieldDevices(now)
   }
 
   /** A device was not given back after a task; `undefined`: a withheld device is free again. */
@@ -240,10 +242,10 @@ export class Gpus implements TaskDevices {
     return present(released, 'the device')
   }
 
-  private yieldDevices(): void {
-    const { yieldAfterMs, clock } = this.init
+  private yieldDevices(probedAt: BootMs): void {
+    const { yieldAfterMs } = this.init
     if (yieldAfterMs === undefined) return
-    const taken = this.found.filter(({ uuid }) => this.foreign.isOldOn(uuid, yieldAfterMs, clock.now()))
+    const taken = this.found.filter(({ uuid }) => this.foreign.isOldOn(uuid, yieldAfterMs, probedAt))
     for (const { uuid } of taken)
       for (const { execution } of this.ledger.holdersOf(uuid)) this.onYield(execution)
   }
