@@ -24,6 +24,8 @@ const LONG = [
   // Whole nodes as processes; test/smoke shows their main job in `npm test`.
   'test/e2e/**/*.test.ts',
   'test/node/task-options.test.ts',
+  // Whole nodes in the process of the test, for the effect of each setting.
+  'test/settings/**/*.test.ts',
   // Real processes that crash, hang or leave children behind.
   'test/exec/losses.test.ts',
   'test/exec/functions/hosts.test.ts',
