@@ -1,6 +1,6 @@
 /** Facts about tasks that one machine hands to another. */
 import type { PeerId, TaskId } from '../src/base/index.ts'
-import type { Note } from '../src/features/keepers/node/index.ts'
+import type { HandOverRecord } from '../src/features/keepers/node/index.ts'
 
 interface OfTask {
   /** The machine on which the task was typed. */
@@ -19,13 +19,13 @@ interface HandOverWithdrawn extends OfTask {
   readonly type: 'hand-over-withdrawn'
 }
 
-/** The disk contains this state of the note. Each process reports the notes that it finds. */
-interface HandOverNoted extends OfTask {
+/** The disk contains this state of the record. Each process reports the records that it finds. */
+interface HandOverRecorded extends OfTask {
   readonly type: 'hand-over-noted'
-  readonly state: Note['state'] | 'removed'
+  readonly state: HandOverRecord['state'] | 'removed'
 }
 
-export type HandOverFact = HandOverBegun | HandOverWithdrawn | HandOverNoted
+export type HandOverFact = HandOverBegun | HandOverWithdrawn | HandOverRecorded
 
 export const isHandOver = (fact: { readonly type: string }): fact is HandOverFact =>
   fact.type.startsWith('hand-over-')

@@ -64,40 +64,40 @@ async function runSeeds(options: Extract<Options, { mode: 'seeds' }>): Promise<n
   const jobs = [...known, ...drawn]
   const progress = new Progress(jobs.length)
   const failed: Failed[] = []
-  const figures = { steps: 0, simulatedMs: 0, lives: 0, undecided: 0 }
+  const statistics = { steps: 0, simulatedMs: 0, lives: 0, undecided: 0 }
   const startedMs = performance.now()
   await runAll<Job, SeedResult>({
     program: new URL('./runner/seed-worker.ts', import.meta.url),
     jobs,
     nameOf: (job) => `${job.scenario} seed ${job.seed}`,
     onResult: (job, result) => {
-      figures.steps += result.steps
-      figures.simulatedMs += result.simulatedMs
-      figures.lives += result.lives
-      figures.undecided += result.undecided
+      statistics.steps += result.steps
+      statistics.simulatedMs += result.simulatedMs
+      statistics.lives += result.lives
+      statistics.undecided += result.undecided
       if (result.violation !== undefined) {
         failed.push({ job, result })
-        progress.note(`${commandFor(job)}\n    ${result.violation.checker}: ${result.violation.message}`)
+        progress.track(`${commandFor(job)}\n    ${result.violation.checker}: ${result.violation.message}`)
       }
       progress.step(result.violation !== undefined)
     },
   })
   const elapsedMs = Math.round(performance.now() - startedMs)
   failed.sort((a, b) => a.job.seed - b.job.seed)
-  summarize(options, jobs.length - count, figures, failed, elapsedMs)
+  summarize(options, jobs.length - count, statistics, failed, elapsedMs)
   if (!isJson) for (const { job, result } of failed.slice(0, REPORTS_MAX)) await explain(job, result)
-  if (isJson) process.stdout.write(`${jsonLine(scenario, count, figures, failed, elapsedMs)}\n`)
+  if (isJson) process.stdout.write(`${jsonLine(scenario, count, statistics, failed, elapsedMs)}\n`)
   return failed.length === 0 ? 0 : 1
 }
 
 function summarize(
   { scenario, from, count }: { scenario: string; from: number; count: number },
   fromCorpus: number,
-  figures: { steps: number; simulatedMs: number; lives: number; undecided: number },
+  statistics: { steps: number; simulatedMs: number; lives: number; undecided: number },
   failed: readonly Failed[],
   elapsedMs: number,
 ): void {
-  const { steps, simulatedMs, lives, undecided } = figures
+  const { steps, simulatedMs, lives, undecided } = statistics
   const lines = [
     `scenario ${scenario}: seeds ${from} to ${from + count - 1}, and ${fromCorpus} recorded runs`,
     `  ${steps.toLocaleString('en')} events and ${lives.toLocaleString('en')} tasks in ${(simulatedMs / HOUR_MS).toFixed(2)} simulated hours, ${(elapsedMs / 1000).toFixed(1)} s of real time`,
@@ -110,7 +110,7 @@ function summarize(
 function jsonLine(
   scenario: string,
   seeds: number,
-  figures: { steps: number; simulatedMs: number; lives: number },
+  statistics: { steps: number; simulatedMs: number; lives: number },
   failed: readonly Failed[],
   elapsedMs: number,
 ): string {
@@ -119,8 +119,8 @@ function jsonLine(
     checker: result.violation?.checker,
     command: commandFor(job),
   }))
-  const simulatedHours = figures.simulatedMs / HOUR_MS
-  const { steps, lives } = figures
+  const simulatedHours = statistics.simulatedMs / HOUR_MS
+  const { steps, lives } = statistics
   return JSON.stringify({ scenario, seeds, steps, lives, simulatedHours, failures, elapsedMs })
 }
 
@@ -144,7 +144,7 @@ async function explain(job: Job, result: SeedResult): Promise<void> {
   const why = `${result.violation?.checker}: ${result.violation?.message}`
   process.stdout.write(`\n${job.scenario}, seed ${job.seed} FAILED\n  ${why}\n`)
   const progress = new Progress(Number.POSITIVE_INFINITY)
-  progress.note(`shrinking the schedule of ${result.faults.length} faults …`)
+  progress.track(`shrinking the schedule of ${result.faults.length} faults …`)
   const replay =
     result.violation?.checker === 'determinism'
       ? undefined

@@ -15,7 +15,7 @@
  * - Only numbers, texts and booleans are allowed (no bytes, no times of day), because the trace hash covers every
  *   field.
  *
- * Rejected: letting the checkers look into the nodes (a checker could then change what it judges, and a crashed node
+ * Rejected: letting the checkers inspect the nodes (a checker could then change what it judges, and a crashed node
  * cannot be inspected), and one observation per network packet.
  */
 
@@ -99,7 +99,7 @@ interface ClockRate {
 }
 
 /** A process of the node has started and read its disk. If a node refuses its disk, `fault` is emitted instead. */
-interface LifeBegan {
+interface IncarnationBegan {
   readonly type: 'life-began'
   readonly node: PeerId
   /** 1, 2, 3, … per node. */
@@ -115,7 +115,7 @@ interface LifeBegan {
  * `failed`: it left consensus after a failed fsync. Its executions do not end with it: `execution-ended` follows when
  * nothing of them runs any more.
  */
-interface LifeEnded {
+interface IncarnationEnded {
   readonly type: 'life-ended'
   readonly node: PeerId
   readonly how: 'crash' | 'stop' | 'failed'
@@ -201,14 +201,14 @@ interface AppendAccepted {
   readonly index: LogIndex
 }
 
-/** The node's commit index rose. It starts again with each life. */
+/** The node's commit index rose. It starts again with each incarnation. */
 interface CommitAdvanced {
   readonly type: 'commit-advanced'
   readonly node: PeerId
   readonly index: LogIndex
 }
 
-/** The state machine applied an entry. Within a life the indexes are contiguous, from `life-began.appliedIndex + 1`. */
+/** The state machine applied an entry. Within an incarnation the indexes are contiguous, from `life-began.appliedIndex + 1`. */
 interface EntryApplied {
   readonly type: 'entry-applied'
   readonly node: PeerId
@@ -334,8 +334,8 @@ interface Fault {
 export type ObservedFact =
   | NodeDeclared
   | ClockRate
-  | LifeBegan
-  | LifeEnded
+  | IncarnationBegan
+  | IncarnationEnded
   | Wiped
   | LinkChanged
   | LogWriting

@@ -11,9 +11,9 @@ import { Theft } from './workload/theft.ts'
 import { World } from './world/world.ts'
 
 /** How often the workload is checked for unfinished work. */
-const REST_LOOK_MS = 100
+const REST_POLL_MS = 100
 /** Number of consecutive checks that must find nothing, because work may still be on its way. */
-const QUIET_LOOKS = 5
+const IDLE_POLLS = 5
 
 export interface RunInit {
   readonly plan: Plan
@@ -23,7 +23,7 @@ export interface RunInit {
   readonly isOver: () => boolean
 }
 
-export interface RunFigures {
+export interface RunStatistics {
   /** Number of events. */
   readonly steps: number
   readonly simulatedMs: number
@@ -33,7 +33,7 @@ export interface RunFigures {
   readonly defects: readonly string[]
 }
 
-export async function runPlan({ plan, random, observers, isOver }: RunInit): Promise<RunFigures> {
+export async function runPlan({ plan, random, observers, isOver }: RunInit): Promise<RunStatistics> {
   const world = await World.create({
     random: random.fork(),
     names: Array.from({ length: plan.machines }, (_, at) => nameOf(at)),
@@ -85,8 +85,8 @@ async function rest(
   const untilMs = queue.nowMs + plan.restWithinMs
   theft.answer()
   household.probe()
-  for (let quiet = 0; quiet < QUIET_LOOKS && queue.nowMs < untilMs && !ended(); ) {
-    await world.run(queue.nowMs + REST_LOOK_MS, ended)
+  for (let quiet = 0; quiet < IDLE_POLLS && queue.nowMs < untilMs && !ended(); ) {
+    await world.run(queue.nowMs + REST_POLL_MS, ended)
     quiet = household.isAtRest && theft.isOver ? quiet + 1 : 0
   }
   if (ended()) return

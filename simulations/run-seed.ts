@@ -63,22 +63,23 @@ export async function runSeed({ scenario, seed, replay, observers = [] }: SeedIn
   )
   const trace = new TraceHash()
   const rejections = new Rejections()
-  const figures = await runPlan({
+  const statistics = await runPlan({
     plan,
     random,
     observers: [trace, suite, ...observers],
     isOver: () => violation !== undefined,
   })
   if (violation === undefined) suite.finish()
-  const [defect] = [...figures.defects, ...(await rejections.stop())]
-  if (defect !== undefined) violation ??= { checker: 'no-defect', message: defect, atMs: figures.simulatedMs }
+  const [defect] = [...statistics.defects, ...(await rejections.stop())]
+  if (defect !== undefined)
+    violation ??= { checker: 'no-defect', message: defect, atMs: statistics.simulatedMs }
   return {
     seed,
     violation,
     undecided,
-    steps: figures.steps,
-    simulatedMs: figures.simulatedMs,
-    lives: figures.lives,
+    steps: statistics.steps,
+    simulatedMs: statistics.simulatedMs,
+    lives: statistics.lives,
     traceHash: trace.digest(),
     faults: plan.faults,
     safetyMs: plan.safetyMs,

@@ -13,7 +13,7 @@ import { GrpcChannel } from './grpc.ts'
 import { PackagedNode, packagedMesh } from './packaged-cluster.ts'
 import { median, rounded } from './stats.ts'
 
-const PATIENCE_MS = 120_000
+const TIMEOUT_MS = 120_000
 const PASSPHRASE = 'the passphrase of a benchmark'
 
 /** 100 callers with 100 keys each. */
@@ -22,7 +22,7 @@ const keys = (): readonly string[][] =>
 
 /** Adds 10,000 rows to the table of used tokens. */
 export async function addRows(dataDir: string): Promise<void> {
-  const control = controlClient(dataDir, PATIENCE_MS)
+  const control = controlClient(dataDir, TIMEOUT_MS)
   const forgetUnixMs = unixMs(Date.now() + 3_600_000)
   const parts = keys().map((part) => part.map((key) => ({ kind: 'token' as const, key, forgetUnixMs })))
   await Promise.all(parts.map((items) => control.importHub({ source: 'hub', isTrial: false, items })))
@@ -69,7 +69,7 @@ async function filledEtcd({ folder, started }: Bench): Promise<{ save: Step; res
   })
   const address = await (await started(new EtcdCluster(folder, 1))).leaderAddress()
   const channel = new GrpcChannel(address)
-  for (const part of keys()) await Promise.all(part.map((key) => createKey(channel, key, 0n, PATIENCE_MS)))
+  for (const part of keys()) await Promise.all(part.map((key) => createKey(channel, key, 0n, TIMEOUT_MS)))
   await channel.close()
   const file = join(folder, 'etcd.snapshot')
   return {

@@ -18,6 +18,6 @@ interface Startable {
 export interface Report {
   readonly ours: object
   readonly peer: object | null
-  /** Our figures divided by those of the peer. */
+  /** Our results divided by those of the peer. */
   readonly ratio: object | null
 }

@@ -19,7 +19,7 @@ const STUBBORN_PER_ROUND = 4
 const OBEDIENT = ['sh', '-c', 'echo $$; exec sleep 3600']
 const STUBBORN = ['sh', '-c', 'trap "" TERM; echo $$; exec sleep 3600']
 
-export interface CancelFigures {
+export interface CancelStatistics {
   readonly rounds: number
   readonly samples: number
   readonly p50Ms: number
@@ -45,7 +45,7 @@ interface CancelOptions {
 export async function benchCancel(
   submitter: NodeGiver,
   { rounds, say }: CancelOptions,
-): Promise<CancelFigures> {
+): Promise<CancelStatistics> {
   await submitter.cancel(OBEDIENT)
   const obedient: Cancelled[][] = []
   const stubborn: Cancelled[] = []
@@ -60,13 +60,13 @@ export async function benchCancel(
       `round ${round}  p50 ${percentile(ms, 0.5).toFixed(1)} ms   p95 ${percentile(ms, 0.95).toFixed(1)} ms`,
     )
   }
-  return figuresOf(obedient, stubborn)
+  return statisticsOf(obedient, stubborn)
 }
 
-export function figuresOf(
+export function statisticsOf(
   obedient: readonly (readonly Cancelled[])[],
   stubborn: readonly Cancelled[],
-): CancelFigures {
+): CancelStatistics {
   const rounds = obedient.map((round) => round.map(({ acknowledgedMs }) => acknowledgedMs))
   const all = rounds.flat()
   const latest = (ms: readonly number[]): number => rounded(Math.max(...ms) - GRACE_MS)
@@ -87,7 +87,7 @@ export function figuresOf(
   }
 }
 
-export const cancelLine = ({ samples, p50Ms, p95Ms, maxMs, stubborn }: CancelFigures): string =>
+export const cancelLine = ({ samples, p50Ms, p95Ms, maxMs, stubborn }: CancelStatistics): string =>
   [
     `${samples} cancels: p50 ${p50Ms} ms, p95 ${p95Ms} ms, at most ${maxMs} ms`,
     `${stubborn.samples} that ignore TERM: gone at most ${stubborn.goneAfterGraceMsMax} ms after the grace of ${stubborn.graceMs} ms, acknowledged at most ${stubborn.acknowledgedAfterGraceMsMax} ms after it`,

@@ -32,7 +32,7 @@ export interface WatchGroup {
 }
 
 /** Medians of the times from the signal until the first, and until the last, of the other members reports the death. */
-export interface DetectFigures {
+export interface DetectStatistics {
   readonly killFirstMs: number
   readonly killAllMs: number
   readonly stopFirstMs: number
@@ -51,7 +51,7 @@ type Noticed = ReadonlyMap<number, number>
 export async function benchDetect(
   groups: readonly WatchGroup[],
   { rounds, say }: DetectOptions,
-): Promise<readonly DetectFigures[]> {
+): Promise<readonly DetectStatistics[]> {
   const runners = groups.map((group) => ({ group, kills: [] as Noticed[], stops: [] as Noticed[] }))
   for (let round = 1; round <= rounds; round += 1) {
     for (const { group, kills, stops } of runners) {
@@ -65,7 +65,7 @@ export async function benchDetect(
       say(`round ${round}  ${group.name.padEnd(8)} kill ${textOf(kill)}   stop ${textOf(stop)}`)
     }
   }
-  return runners.map(({ kills, stops }) => figuresOf(kills, stops))
+  return runners.map(({ kills, stops }) => statisticsOf(kills, stops))
 }
 
 async function strike(
@@ -97,7 +97,7 @@ const lastOf = (noticed: Noticed): number => Math.max(...noticed.values())
 const textOf = (noticed: Noticed): string =>
   `${firstOf(noticed).toFixed(0).padStart(6)} to ${lastOf(noticed).toFixed(0).padStart(6)} ms`
 
-export function figuresOf(kills: readonly Noticed[], stops: readonly Noticed[]): DetectFigures {
+export function statisticsOf(kills: readonly Noticed[], stops: readonly Noticed[]): DetectStatistics {
   return {
     killFirstMs: rounded(median(kills.map(firstOf)), 1),
     killAllMs: rounded(median(kills.map(lastOf)), 1),
@@ -106,13 +106,13 @@ export function figuresOf(kills: readonly Noticed[], stops: readonly Noticed[]):
   }
 }
 
-/** Our figures divided by those of the peer: below 1 is faster. */
-export const detectRatio = (ours: DetectFigures, peer: DetectFigures): DetectFigures => ({
+/** Our results divided by those of the peer: below 1 is faster. */
+export const detectRatio = (ours: DetectStatistics, peer: DetectStatistics): DetectStatistics => ({
   killFirstMs: rounded(ours.killFirstMs / peer.killFirstMs, 3),
   killAllMs: rounded(ours.killAllMs / peer.killAllMs, 3),
   stopFirstMs: rounded(ours.stopFirstMs / peer.stopFirstMs, 3),
   stopAllMs: rounded(ours.stopAllMs / peer.stopAllMs, 3),
 })
 
-export const detectLine = ({ killFirstMs, killAllMs, stopFirstMs, stopAllMs }: DetectFigures): string =>
+export const detectLine = ({ killFirstMs, killAllMs, stopFirstMs, stopAllMs }: DetectStatistics): string =>
   `kill ${killFirstMs} ms (all ${killAllMs} ms)   stop ${stopFirstMs} ms (all ${stopAllMs} ms)`

@@ -7,7 +7,7 @@
 import { present } from '../../src/base/index.ts'
 import type { Bench, Report } from './bench.ts'
 import type { EtcdCluster } from './etcd-cluster.ts'
-import { benchRounds, type Entrant, type LeaseFigures } from './leases.ts'
+import { benchRounds, type Entrant, type LeaseStatistics } from './leases.ts'
 import { leaseRatio, nameOf, shapeOf, startGroups } from './lock-benches.ts'
 import type { FacadeOperation } from './lock-service.ts'
 import type { PopuliCluster } from './populi-cluster.ts'
@@ -26,7 +26,7 @@ const COMPILE_SECONDS = 15
  */
 const OTHERS = ['join', 'heartbeat', 'deliver', 'claim', 'ack'] as const satisfies readonly FacadeOperation[]
 
-type ByClients = Record<string, LeaseFigures>
+type ByClients = Record<string, LeaseStatistics>
 
 export async function reportFacade(bench: Bench): Promise<Report> {
   const { ours, peer } = await startGroups(bench)
@@ -39,9 +39,9 @@ export async function reportFacade(bench: Bench): Promise<Report> {
   }
   const others = await benchOthers(bench, ours)
   const mine = present(own[clients], 'the measured figures')
-  const figures = { ...shapeOf(bench), ...mine, byClients: own, ...others }
+  const statistics = { ...shapeOf(bench), ...mine, byClients: own, ...others }
   const other = theirs[clients]
-  if (peer === undefined || other === undefined) return { ours: figures, peer: null, ratio: null }
+  if (peer === undefined || other === undefined) return { ours: statistics, peer: null, ratio: null }
   const ratio = leaseRatio(mine, other)
   bench.say(
     `\nours / etcd at ${clients} clients: ${ratio.grantsPerSecond} x the grants, ${ratio.p50Ms} x the p50`,
@@ -50,7 +50,7 @@ export async function reportFacade(bench: Bench): Promise<Report> {
     Object.entries(theirs).map(([count, one]) => [count, leaseRatio(present(own[count], count), one)]),
   )
   return {
-    ours: figures,
+    ours: statistics,
     peer: { ...nameOf(peer), ...shapeOf(bench), ...other, byClients: theirs },
     ratio: { ...ratio, byClients },
   }
@@ -61,7 +61,7 @@ async function benchGrants(
   ours: PopuliCluster,
   peer: EtcdCluster | undefined,
   clients: number,
-): Promise<readonly LeaseFigures[]> {
+): Promise<readonly LeaseStatistics[]> {
   say(`\ngrants, ${clients} clients`)
   const entrants: Entrant[] = [{ label: 'populi', contestant: ours, load: await ours.openHttpLoad('grant') }]
   if (peer !== undefined) entrants.push({ label: 'etcd', contestant: peer, load: await peer.openHttpLoad() })
@@ -74,15 +74,15 @@ async function benchOthers(
   ours: PopuliCluster,
 ): Promise<Record<string, { perSecond: number; p50Ms: number; p99Ms: number }>> {
   say(`\nother writes, ${options.clients} clients`)
-  const figures: Record<string, { perSecond: number; p50Ms: number; p99Ms: number }> = {}
+  const statistics: Record<string, { perSecond: number; p50Ms: number; p99Ms: number }> = {}
   for (const operation of OTHERS) {
     const entrant = { label: operation, contestant: ours, load: await ours.openHttpLoad(operation) }
     const [one] = await benchRounds([entrant], { ...options, rounds: 1, say: () => undefined, isWarm: false })
     const { grantsPerSecond: perSecond, p50Ms, p99Ms } = present(one, operation)
-    figures[operation] = { perSecond, p50Ms, p99Ms }
+    statistics[operation] = { perSecond, p50Ms, p99Ms }
     say(
       `${operation.padEnd(10)} ${perSecond.toFixed(0).padStart(6)} /s   p50 ${p50Ms.toFixed(2)} ms   p99 ${p99Ms.toFixed(2)} ms`,
     )
   }
-  return figures
+  return statistics
 }

@@ -12,7 +12,7 @@ import { median, rounded } from './stats.ts'
 /** Pause before each kill, so that connections, flow control and caches settle after a server was started. */
 const SETTLE_MS = 1000
 
-export interface FailoverFigures {
+export interface FailoverStatistics {
   readonly medianMs: number
   readonly maxMs: number
   readonly minMs: number
@@ -28,7 +28,7 @@ interface FailoverOptions {
 export async function benchFailover(
   entrants: readonly { readonly label: string; readonly contestant: Contestant }[],
   { rounds, clients, say }: FailoverOptions,
-): Promise<readonly FailoverFigures[]> {
+): Promise<readonly FailoverStatistics[]> {
   const runners = await Promise.all(
     entrants.map(async ({ label, contestant }) => ({
       label,

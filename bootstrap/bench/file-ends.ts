@@ -32,7 +32,7 @@ export class PopuliEnds implements FileEnds {
   }
 
   async transfer(folder: string, place: string): Promise<void> {
-    await this.source.look({ task: place, folder, also: [], startsAtOnce: true })
+    await this.source.scan({ task: place, folder, also: [], startsAtOnce: true })
     const served = await this.source.serve({ kind: 'sent', task: place })
     const from = { ...served, hosts: ['127.0.0.1'] }
     const request = { workspace: place, name: 'folder', execution: place, from }

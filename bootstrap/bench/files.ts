@@ -68,7 +68,7 @@ const CASES: readonly Case[] = [
   },
 ]
 
-type Figures = Record<Case['name'], number>
+type Statistics = Record<Case['name'], number>
 
 export async function reportFiles({ options, folder, say, started }: Bench): Promise<Report> {
   const ours = await started(new PopuliEnds(join(folder, 'populi')))
@@ -77,7 +77,7 @@ export async function reportFiles({ options, folder, say, started }: Bench): Pro
     version === undefined
       ? undefined
       : new RsyncEnds(join(folder, 'rsync'), await started(new SshServer(folder)))
-  const [own, other] = [{} as Figures, {} as Figures]
+  const [own, other] = [{} as Statistics, {} as Statistics]
   for (const one of CASES) {
     const source = join(folder, one.name)
     mkdirSync(source)

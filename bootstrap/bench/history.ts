@@ -12,10 +12,10 @@ const SAMPLES = 100
 /** The first tenth of the samples is not compared, because code is still being compiled and caches fill. */
 const WARM_UP_SAMPLES = SAMPLES / 10
 
-export interface HistoryFigures {
+export interface HistoryStatistics {
   readonly grants: number
   /**
-   * Figures of the node that needed most memory: median of the second tenth, median of the last tenth, and the highest
+   * Results of the node that needed most memory: median of the second tenth, median of the last tenth, and the highest
    * sample.
    */
   readonly rssEarlyMiB: number
@@ -36,7 +36,7 @@ interface HistoryOptions {
 export async function benchHistory(
   ours: PopuliCluster,
   { grants, clients, say }: HistoryOptions,
-): Promise<HistoryFigures> {
+): Promise<HistoryStatistics> {
   const load = await ours.openLoad()
   const samples: number[][] = ours.pids().map(() => [])
   const from = performance.now()

@@ -24,7 +24,7 @@ interface Spread {
   readonly max: number
 }
 
-interface ProcessFigures {
+interface ProcessStatistics {
   /** Percent of one core. */
   readonly cpuPercent: Spread
   readonly rssMiB: Spread
@@ -35,11 +35,11 @@ interface ProcessFigures {
   readonly writtenKiBPerSecond: Spread
 }
 
-export interface IdleFigures {
+export interface IdleStatistics {
   readonly nodes: number
   readonly minutes: number
-  readonly node: ProcessFigures
-  readonly guardian: ProcessFigures
+  readonly node: ProcessStatistics
+  readonly guardian: ProcessStatistics
 }
 
 interface IdleOptions {
@@ -55,7 +55,7 @@ export interface UsageSample extends ProcessUsage {
 export async function benchIdle(
   nodes: readonly number[],
   { minutes, say }: IdleOptions,
-): Promise<IdleFigures> {
+): Promise<IdleStatistics> {
   const guardians = nodes.map((pid) => {
     const [guardian, ...others] = childrenOf(pid)
     assert(guardian !== undefined && others.length === 0, 'a node has its guardian for a child, and no other')
@@ -72,15 +72,15 @@ export async function benchIdle(
   return {
     nodes: nodes.length,
     minutes,
-    node: figuresOf(series.slice(0, nodes.length)),
-    guardian: figuresOf(series.slice(nodes.length)),
+    node: statisticsOf(series.slice(0, nodes.length)),
+    guardian: statisticsOf(series.slice(nodes.length)),
   }
 }
 
 const sampleOf = (pid: number): UsageSample => ({ atMs: performance.now(), ...usageOf(pid) })
 
 /** @param series samples of each process of a kind; at least two per process. */
-export function figuresOf(series: readonly (readonly UsageSample[])[]): ProcessFigures {
+export function statisticsOf(series: readonly (readonly UsageSample[])[]): ProcessStatistics {
   const spread = (measure: (samples: readonly UsageSample[]) => number): Spread => {
     const values = series.map(measure)
     return { median: rounded(median(values)), max: rounded(Math.max(...values)) }
@@ -107,7 +107,13 @@ function perMs(samples: readonly UsageSample[], sum: 'cpuMs' | 'wakeUps' | 'writ
   return (last[sum] - first[sum]) / (last.atMs - first.atMs)
 }
 
-export function idleLine({ cpuPercent, rssMiB, pssMiB, growthMiBPerHour, ...rest }: ProcessFigures): string {
+export function idleLine({
+  cpuPercent,
+  rssMiB,
+  pssMiB,
+  growthMiBPerHour,
+  ...rest
+}: ProcessStatistics): string {
   const { wakeUpsPerSecond, writtenKiBPerSecond } = rest
   return [
     `CPU ${of(cpuPercent)} %`,

@@ -1,4 +1,4 @@
-/** `bench interrupt`: each task of a session interrupts the one before it, on another node. The figures come from the tasks' records. */
+/** `bench interrupt`: each task of a session interrupts the one before it, on another node. The results come from the tasks' records. */
 
 import { setTimeout } from 'node:timers/promises'
 import type { TaskDetailView } from '../../src/node/control/index.ts'
@@ -8,7 +8,7 @@ import { BenchFailure } from './bench-failure.ts'
 import { packagedMesh } from './packaged-cluster.ts'
 import { percentile, rounded } from './stats.ts'
 
-const LOOK_MS = 10
+const POLL_MS = 10
 
 export async function reportInterrupt(bench: Bench): Promise<Report> {
   const client = controlClient((await packagedMesh(bench)).dataDir)
@@ -47,6 +47,6 @@ async function running(client: ControlClient): Promise<TaskDetailView> {
     const task = await client.task(taskId)
     if (task.state === 'running') return task
     if (task.endedUnixMs !== undefined) throw new BenchFailure(`a task has ended early: ${task.error}`)
-    await setTimeout(LOOK_MS)
+    await setTimeout(POLL_MS)
   }
 }

@@ -1,6 +1,6 @@
 /**
  * `bench leases`: measures grants per second and the latency of a grant. Rounds of the contestants alternate, so that
- * other load on the machine slows all of them alike. Each figure is the median of its rounds.
+ * other load on the machine slows all of them alike. Each result is the median of its rounds.
  */
 import { assert } from '../../src/base/index.ts'
 import type { Contestant } from './contestant.ts'
@@ -18,7 +18,7 @@ interface CpuPerGrant {
   readonly loadCpuMsPerGrant: number
 }
 
-export interface LeaseFigures extends Measured, CpuPerGrant {
+export interface LeaseStatistics extends Measured, CpuPerGrant {
   /** Grants per second of each round. */
   readonly rounds: readonly number[]
 }
@@ -41,9 +41,9 @@ interface LeaseOptions {
 }
 
 interface LeaseResults {
-  readonly ours: LeaseFigures
+  readonly ours: LeaseStatistics
   /** `lease` does the same work as ours, and `txn` uses the form that is fastest for etcd. */
-  readonly peer?: { readonly txn: LeaseFigures; readonly lease: LeaseFigures }
+  readonly peer?: { readonly txn: LeaseStatistics; readonly lease: LeaseStatistics }
 }
 
 export async function benchLeases(
@@ -62,24 +62,24 @@ export async function benchLeases(
   return { ours: own, ...(lease && txn && { peer: { txn, lease } }) }
 }
 
-/** Measures the contestants in turns. Each load process ends afterwards. @returns the figures of each, in order. */
+/** Measures the contestants in turns. Each load process ends afterwards. @returns the results of each, in order. */
 export async function benchRounds(
   entrants: readonly Entrant[],
   options: LeaseOptions,
-): Promise<readonly LeaseFigures[]> {
-  const measured = entrants.map((): RoundFigures[] => [])
+): Promise<readonly LeaseStatistics[]> {
+  const measured = entrants.map((): RoundStatistics[] => [])
   for (let round = options.isWarm === false ? 0 : 1; round <= options.rounds; round += 1)
     for (const [index, entrant] of entrants.entries()) {
-      const figures = await runRound(entrant, round, options)
-      if (round > 0) measured[index]?.push(figures)
+      const statistics = await runRound(entrant, round, options)
+      if (round > 0) measured[index]?.push(statistics)
     }
   await Promise.all(entrants.map(({ load }) => load.end()))
-  return measured.map(figures)
+  return measured.map(statistics)
 }
 
-type RoundFigures = Measured & CpuPerGrant
+type RoundStatistics = Measured & CpuPerGrant
 
-async function runRound(entrant: Entrant, round: number, options: LeaseOptions): Promise<RoundFigures> {
+async function runRound(entrant: Entrant, round: number, options: LeaseOptions): Promise<RoundStatistics> {
   const { load, contestant, label } = entrant
   const servers = (): number => contestant.pids().reduce((sum, pid) => sum + cpuMsOf(pid), 0)
   const before = { servers: servers(), load: cpuMsOf(load.pid) }
@@ -95,13 +95,13 @@ async function runRound(entrant: Entrant, round: number, options: LeaseOptions):
   return { ...result, ...cpu }
 }
 
-export function leaseLine(one: RoundFigures): string {
+export function leaseLine(one: RoundStatistics): string {
   const rate = one.grantsPerSecond.toFixed(0).padStart(6)
   const cpu = `${one.serverCpuMsPerGrant.toFixed(2)} + ${one.loadCpuMsPerGrant.toFixed(2)}`
   return `${rate} grants/s   p50 ${one.p50Ms.toFixed(2)} ms   p99 ${one.p99Ms.toFixed(2)} ms   CPU per grant ${cpu} ms`
 }
 
-function figures(measured: readonly RoundFigures[]): LeaseFigures {
+function statistics(measured: readonly RoundStatistics[]): LeaseStatistics {
   const of = (key: keyof Measured | keyof CpuPerGrant): number =>
     rounded(median(measured.map((one) => one[key])), 3)
   return {

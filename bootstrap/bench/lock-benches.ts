@@ -7,7 +7,7 @@ import type { Contestant } from './contestant.ts'
 import { EtcdCluster } from './etcd-cluster.ts'
 import { benchFailover } from './failover.ts'
 import { benchHistory } from './history.ts'
-import { benchLeases, benchRounds, type LeaseFigures, leaseLine } from './leases.ts'
+import { benchLeases, benchRounds, type LeaseStatistics, leaseLine } from './leases.ts'
 import { PopuliCluster } from './populi-cluster.ts'
 import { lastRelease } from './sources.ts'
 import { rounded } from './stats.ts'
@@ -64,7 +64,7 @@ async function compareWithRelease(bench: Bench): Promise<Report> {
   }
 }
 
-export const leaseRatio = (ours: LeaseFigures, theirs: LeaseFigures) => ({
+export const leaseRatio = (ours: LeaseStatistics, theirs: LeaseStatistics) => ({
   grantsPerSecond: rounded(ours.grantsPerSecond / theirs.grantsPerSecond),
   p50Ms: rounded(ours.p50Ms / theirs.p50Ms),
   p99Ms: rounded(ours.p99Ms / theirs.p99Ms),
@@ -84,27 +84,27 @@ export async function reportFailover(bench: Bench): Promise<Report> {
   const [own, other, tuned] = await benchFailover(entrants, { ...options, say })
   if (own === undefined) throw new BenchFailure('nothing was measured')
   say('')
-  for (const [index, figures] of [own, other, tuned].entries())
-    if (figures)
-      say(`${entrants[index]?.label.padEnd(22)} median ${figures.medianMs} ms, max ${figures.maxMs} ms`)
-  const ourFigures = { ...shapeOf(bench), ...own }
-  if (peer === undefined || other === undefined) return { ours: ourFigures, peer: null, ratio: null }
+  for (const [index, statistics] of [own, other, tuned].entries())
+    if (statistics)
+      say(`${entrants[index]?.label.padEnd(22)} median ${statistics.medianMs} ms, max ${statistics.maxMs} ms`)
+  const ourStatistics = { ...shapeOf(bench), ...own }
+  if (peer === undefined || other === undefined) return { ours: ourStatistics, peer: null, ratio: null }
   const ratio = {
     medianMs: rounded(own.medianMs / other.medianMs),
     maxMs: rounded(own.maxMs / other.maxMs),
   }
   const theirs = { ...nameOf(peer), ...other, ...(tuned && { tuned }), ...shapeOf(bench) }
-  return { ours: ourFigures, peer: theirs, ratio }
+  return { ours: ourStatistics, peer: theirs, ratio }
 }
 
 export async function reportHistory(bench: Bench): Promise<Report> {
   const { ours } = await startGroups(bench)
   const { options, say } = bench
-  const figures = await benchHistory(ours, { ...options, say })
+  const statistics = await benchHistory(ours, { ...options, say })
   say(
-    `\nmemory ${figures.rssEarlyMiB} MiB early, ${figures.rssLateMiB} MiB late, ${figures.rssMaxMiB} MiB at most; ready ${figures.restartMs} ms after a restart, ${figures.restartAfterKillMs} ms after a kill`,
+    `\nmemory ${statistics.rssEarlyMiB} MiB early, ${statistics.rssLateMiB} MiB late, ${statistics.rssMaxMiB} MiB at most; ready ${statistics.restartMs} ms after a restart, ${statistics.restartAfterKillMs} ms after a kill`,
   )
-  return { ours: { ...shapeOf(bench), ...figures }, peer: null, ratio: null }
+  return { ours: { ...shapeOf(bench), ...statistics }, peer: null, ratio: null }
 }
 
 async function newEtcd(

@@ -18,7 +18,7 @@ export interface Machine {
 
 const PROBES = 100
 const BLOCK_BYTES = 4096
-/** `f_type` of tmpfs and ramfs. A sync there costs nothing, so figures would be meaningless. */
+/** `f_type` of tmpfs and ramfs. A sync there costs nothing, so results would be meaningless. */
 const MEMORY_FILE_SYSTEMS: ReadonlySet<number> = new Set([0x01021994, 0x858458f6])
 
 /** Creates a folder in `parent`. @throws BenchFailure when `parent` is in memory. */

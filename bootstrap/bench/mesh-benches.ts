@@ -10,9 +10,9 @@ import { SerfCluster } from './serf-cluster.ts'
 export async function reportIdle({ options, folder, say, started }: Bench): Promise<Report> {
   const ours = await started(new PackagedCluster(folder, options.nodes))
   say(`${options.nodes} nodes, ${options.minutes} minutes`)
-  const figures = await benchIdle(ours.pids(), { ...options, say })
-  say(`\nnode      ${idleLine(figures.node)}\nguardian  ${idleLine(figures.guardian)}`)
-  return { ours: figures, peer: null, ratio: null }
+  const statistics = await benchIdle(ours.pids(), { ...options, say })
+  say(`\nnode      ${idleLine(statistics.node)}\nguardian  ${idleLine(statistics.guardian)}`)
+  return { ours: statistics, peer: null, ratio: null }
 }
 
 export async function reportDetect({ options, folder, say, started }: Bench): Promise<Report> {

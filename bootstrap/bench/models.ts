@@ -69,7 +69,7 @@ export async function reportModels(bench: Bench): Promise<Report> {
   say(
     `straight     first token ${server.firstTokenMs} ms   tokens/s: paced ${server.pacedTokensPerSecond}, llama-server ${server.cpuTokensPerSecond}`,
   )
-  const figuresOf = (name: string, { firstMs, rates }: Way) => {
+  const statisticsOf = (name: string, { firstMs, rates }: Way) => {
     const firstTokenOverheadMs = rounded(median(firstMs) - median(straight.firstMs))
     const tokensPerSecondShare = rounded(median(rates.paced) / median(straight.rates.paced), 3)
     const cpuTokensPerSecondShare = rounded(median(rates.tiny) / median(straight.rates.tiny), 3)
@@ -79,11 +79,11 @@ export async function reportModels(bench: Bench): Promise<Report> {
     return { firstTokenOverheadMs, tokensPerSecondShare, cpuTokensPerSecondShare }
   }
   const ours = {
-    ...{ ...figuresOf('one node', here), twoNodes: figuresOf('two nodes', other), server },
+    ...{ ...statisticsOf('one node', here), twoNodes: statisticsOf('two nodes', other), server },
     ...(canSplit && { split: await measureSplit(bench, deskUrl) }),
   }
   if (peer === undefined) return { ours, peer: null, ratio: null }
-  const theirs = figuresOf('LiteLLM', peer)
+  const theirs = statisticsOf('LiteLLM', peer)
   return {
     ours,
     peer: theirs,

@@ -187,7 +187,7 @@ function readSize(bench: BenchName, shape: Shape, values: { voters?: string; nod
   return size
 }
 
-/** Fractions of a second are for a quick check that a bench works. Their figures are meaningless. */
+/** Fractions of a second are for a quick check that a bench works. Their results are meaningless. */
 function readSeconds(text: string): number {
   if (!/^\d{1,6}(\.\d)?$/.test(text) || Number(text) === 0)
     throw new BenchFailure(`--seconds ${text}: expected a number of at least 0.1`)

@@ -47,11 +47,11 @@ async function visit(browser: Browser, url: string): Promise<Visit> {
   await using page = await browser.newPage()
   await page.addInitScript(() => {
     // A timer that is set within a frame fires when that frame was drawn.
-    const look = (): unknown =>
+    const poll = (): unknown =>
       document.querySelector('.machine') === null
-        ? requestAnimationFrame(look)
+        ? requestAnimationFrame(poll)
         : setTimeout(() => performance.mark('rows'))
-    requestAnimationFrame(look)
+    requestAnimationFrame(poll)
   })
   // A new window keeps the cores busy for a moment.
   await page.waitForTimeout(1000)

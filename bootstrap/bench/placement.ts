@@ -1,6 +1,6 @@
 /**
  * `bench placement`: measures the cost of placing all waiting tasks again, in a mesh larger than any person's. It
- * starts no nodes. The placement core gets simulated machines, half of them busy, and tasks with different demands.
+ * starts no nodes. The placement core gets simulated machines, half of them busy, and tasks with different requirements.
  * Most tasks find no place, which is the expensive case, because every node has to be judged for them.
  */
 import { LIMITS, nodeId, type PeerId, taskId } from '../../src/base/index.ts'
@@ -50,7 +50,7 @@ function machine(at: number): Candidate {
     commandBytesMax: LIMITS.commandBytesMax,
     hasTerminals: true,
     takesFiles: true,
-    filesRoomBytes: undefined,
+    filesFreeBytes: undefined,
     isOutdated: false,
     isSubmitter: false,
     status: at % 50 === 49 ? 'suspect' : 'alive',

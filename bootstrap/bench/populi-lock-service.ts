@@ -50,7 +50,7 @@ export async function openPopuliLockService(spec: PopuliSpec): Promise<LockServi
     random,
     knownLeader: () => undefined,
     // It keeps no log, so it does not learn of elections by itself.
-    leaderNews: () => new Promise(() => undefined),
+    leaderUpdate: () => new Promise(() => undefined),
   })
   await network.start()
   network.setPeers(peers)

@@ -22,7 +22,7 @@ export interface Cancelled {
   readonly goneMs: number
 }
 
-const LOOK_MS = 1
+const POLL_MS = 1
 /** Other nodes learn of a function with the next record of its node. */
 const PROVIDED_WITHIN_MS = 30_000
 
@@ -50,7 +50,7 @@ export class PopuliTaskService implements TaskService {
     while (!this.node.providers('noop').some((provider) => provider === worker)) {
       if (performance.now() > end)
         throw new BenchFailure(`${worker} does not have the functions of the bench`)
-      await sleep(LOOK_MS * 100)
+      await sleep(POLL_MS * 100)
     }
   }
 
@@ -114,6 +114,6 @@ const isFailure = (result: unknown): boolean =>
   typeof result === 'object' && result !== null && 'exitCode' in result && result.exitCode !== 0
 
 async function whenGone(pid: number, from: number): Promise<number> {
-  while (isProcess(pid)) await sleep(LOOK_MS)
+  while (isProcess(pid)) await sleep(POLL_MS)
   return performance.now() - from
 }

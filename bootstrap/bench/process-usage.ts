@@ -1,5 +1,5 @@
 /**
- * The resources of a process as Linux reports them. On other systems all figures are 0.
+ * The resources of a process as Linux reports them. On other systems all results are 0.
  *
  * RSS counts memory that a process shares with others (the program, libraries) in full for each of them. PSS divides it
  * among them, so only PSS can be added up.
@@ -22,7 +22,7 @@ export interface ProcessUsage {
   readonly writtenBytes: number
 }
 
-/** Reads all figures of a process, including its threads. They are zero when it has ended. */
+/** Reads all results of a process, including its threads. They are zero when it has ended. */
 export function usageOf(pid: number): ProcessUsage {
   const rollup = procFile(pid, 'smaps_rollup')
   return {

@@ -47,8 +47,8 @@ export async function reportSchedules({ options, folder, say, started }: Bench):
       '--',
       ...commandOf(name),
     ])
-  const delaysOf = async (name: string, everyMs: number): Promise<Figures> =>
-    figuresOf((await starts(join(folder, name), rounds)).map((at) => at % everyMs))
+  const delaysOf = async (name: string, everyMs: number): Promise<Statistics> =>
+    statisticsOf((await starts(join(folder, name), rounds)).map((at) => at % everyMs))
 
   if (peer !== undefined) await started(await cronFor(join(folder, 'crontab'), commandOf('cron')))
   await add('calm', peer === undefined ? '*/2 * * * * *' : '* * * * *')
@@ -67,7 +67,7 @@ export async function reportSchedules({ options, folder, say, started }: Bench):
     delays.push(...(await starts(join(folder, `kill-${round}`), 1)).map((at) => at - due))
     await cluster.revive(leader)
   }
-  const leaderKilled = figuresOf(delays)
+  const leaderKilled = statisticsOf(delays)
   say(`populi, leader killed  ${line(leaderKilled)}`)
   return {
     ours: { calm, leaderKilled },
@@ -76,16 +76,16 @@ export async function reportSchedules({ options, folder, say, started }: Bench):
   }
 }
 
-interface Figures {
+interface Statistics {
   readonly p50Ms: number
   readonly maxMs: number
 }
 
-const figuresOf = (delays: readonly number[]): Figures => ({
+const statisticsOf = (delays: readonly number[]): Statistics => ({
   p50Ms: median(delays),
   maxMs: Math.max(...delays),
 })
-const line = ({ p50Ms, maxMs }: Figures): string => `p50 ${p50Ms} ms   max ${maxMs} ms after the due time`
+const line = ({ p50Ms, maxMs }: Statistics): string => `p50 ${p50Ms} ms   max ${maxMs} ms after the due time`
 
 /** @returns the due time, which comes only once a day. */
 async function addOnce(add: (cron: string) => Promise<unknown>): Promise<number> {

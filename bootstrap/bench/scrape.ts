@@ -1,6 +1,6 @@
 /**
- * `bench scrape`: how long a node takes to give its figures to Prometheus, its own and those of another node. Scrapes
- * follow one another without a pause over one connection, so the figures are those of code that the runtime has compiled.
+ * `bench scrape`: how long a node takes to give its results to Prometheus, its own and those of another node. Scrapes
+ * follow one another without a pause over one connection, so the results are those of code that the runtime has compiled.
  */
 import { formMesh } from '../demo/scenario.ts'
 import type { Bench, Report } from './bench.ts'
@@ -13,7 +13,7 @@ import { median, percentile, rounded } from './stats.ts'
 /** Scrapes before the measurement, in which the runtime compiles the code. */
 const WARM_UP = 50
 
-interface Figures {
+interface Statistics {
   readonly p50Ms: number
   readonly p95Ms: number
   readonly kib: number
@@ -44,9 +44,9 @@ export async function reportScrape({ options, folder, say, started }: Bench): Pr
   return { ours: { nodes: count, own, other: ofOther, cpuMs }, peer: null, ratio: null }
 }
 
-const line = ({ p50Ms, p95Ms, kib }: Figures): string => `p50 ${p50Ms} ms   p95 ${p95Ms} ms   ${kib} KiB`
+const line = ({ p50Ms, p95Ms, kib }: Statistics): string => `p50 ${p50Ms} ms   p95 ${p95Ms} ms   ${kib} KiB`
 
-async function scrapes(http: RawHttp, path: string, times: number): Promise<Figures> {
+async function scrapes(http: RawHttp, path: string, times: number): Promise<Statistics> {
   const took: number[] = []
   let chars = 0
   for (let time = 0; time < times; time += 1) {

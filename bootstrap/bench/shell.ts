@@ -72,10 +72,10 @@ export async function reportShell({ options, folder, say, started }: Bench): Pro
     for (const one of [ours, peer]) await one?.round(round > 0)
     if (ssh !== undefined && round > 0) controlledMs.push(await runMs([...ssh.controlledArgv(), 'true']))
   }
-  const own = ours.figures()
+  const own = ours.statistics()
   say(`\npopuli   ${line(own)}`)
   if (ssh === undefined || peer === undefined) return { ours: own, peer: null, ratio: null }
-  const other = { ...peer.figures(), controlledRunMs: rounded(median(controlledMs), 1) }
+  const other = { ...peer.statistics(), controlledRunMs: rounded(median(controlledMs), 1) }
   say(`ssh      ${line(other)}   over a control connection ${other.controlledRunMs} ms`)
   return {
     ours: own,
@@ -91,9 +91,9 @@ export async function reportShell({ options, folder, say, started }: Bench): Pro
   }
 }
 
-type Figures = ReturnType<Contestant['figures']>
+type Statistics = ReturnType<Contestant['statistics']>
 
-const line = (of: Figures): string =>
+const line = (of: Statistics): string =>
   `echo p50 ${of.echoP50Ms} ms, p95 ${of.echoP95Ms} ms   true ${of.runMs} ms   MiB/s: input ${of.stdinMiBPerSecond}, output ${of.stdoutMiBPerSecond}, port ${of.forwardMiBPerSecond}`
 
 class Contestant {
@@ -121,7 +121,7 @@ class Contestant {
     samples.forward.push(await rateOf(bytes, () => this.port.download()))
   }
 
-  figures() {
+  statistics() {
     const { echoMs, runMs, stdin, stdout, forward } = this.samples
     return {
       echoP50Ms: rounded(median(echoMs)),

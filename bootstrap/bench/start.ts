@@ -10,7 +10,7 @@ import { cpuMsOf, rssMiBOf } from './process-usage.ts'
 import { lastRelease, SourceNode } from './sources.ts'
 import { median, rounded } from './stats.ts'
 
-interface StartFigures {
+interface StartStatistics {
   readonly readyMs: number
   /** CPU time of the node until it was ready. It varies less than `readyMs` when the machine is busy. */
   readonly cpuMs: number
@@ -26,7 +26,7 @@ export async function reportStart({ options, folder, say, started }: Bench): Pro
   for (let round = 0; round < options.rounds; round += 1) for (const node of [ours, peer]) await node.round()
   for (const node of [ours, peer]) await node.up()
   await rest(options.seconds * 1000)
-  const [own, other] = [ours.figures(), peer.figures()]
+  const [own, other] = [ours.statistics(), peer.statistics()]
   say(`\npopuli   ${line(own)}\n${release.version.padEnd(8)} ${line(other)}`)
   return {
     ours: { rounds: options.rounds, ...own },
@@ -39,7 +39,7 @@ export async function reportStart({ options, folder, say, started }: Bench): Pro
   }
 }
 
-const line = ({ readyMs, cpuMs, rssMiB }: StartFigures): string =>
+const line = ({ readyMs, cpuMs, rssMiB }: StartStatistics): string =>
   `ready after ${readyMs} ms   ${cpuMs} ms CPU   ${rssMiB} MiB`
 
 /** A node that is started again and again. */
@@ -71,7 +71,7 @@ class StartedNode {
     await this.end()
   }
 
-  figures(): StartFigures {
+  statistics(): StartStatistics {
     return {
       readyMs: rounded(median(this.readyMs), 0),
       cpuMs: rounded(median(this.cpuMs), 0),

@@ -22,7 +22,7 @@ interface Memory {
   readonly maxMiB: number
 }
 
-export interface StreamFigures {
+export interface StreamStatistics {
   readonly gib: number
   readonly mibPerSecond: number
   readonly submitter: Memory
@@ -34,7 +34,7 @@ export async function benchStream(
   giver: Giver,
   { workerPid, guardianPid }: { readonly workerPid: number; readonly guardianPid?: number },
   gib: number,
-): Promise<StreamFigures> {
+): Promise<StreamStatistics> {
   const pids = [giver.pid, workerPid, ...(guardianPid === undefined ? [] : [guardianPid])]
   const before = pids.map(rssMiBOf)
   const samples = pids.map((): number[] => [])
@@ -65,7 +65,7 @@ export function memoryOf(before: number, samples: readonly number[]): Memory {
   }
 }
 
-export const streamLine = ({ gib, mibPerSecond, submitter, worker, guardian }: StreamFigures): string =>
+export const streamLine = ({ gib, mibPerSecond, submitter, worker, guardian }: StreamStatistics): string =>
   [
     `${gib} GiB at ${mibPerSecond} MiB/s`,
     `submitter ${memoryText(submitter)}`,

@@ -4,11 +4,11 @@ import { benchCancel, cancelLine, GRACE_MS } from './cancel.ts'
 import { EmbeddedCluster } from './embedded-cluster.ts'
 import { lastRelease } from './sources.ts'
 import { rounded } from './stats.ts'
-import { benchStream, type StreamFigures, streamLine } from './stream.ts'
+import { benchStream, type StreamStatistics, streamLine } from './stream.ts'
 import { HttpPeer } from './task-process.ts'
-import { benchTasks, COMMAND, FUNCTION, type TaskFigures, taskLine } from './tasks.ts'
+import { benchTasks, COMMAND, FUNCTION, type TaskStatistics, taskLine } from './tasks.ts'
 
-/** Default settings except for the grace time, which is set here because the figures refer to it. */
+/** Default settings except for the grace time, which is set here because the results refer to it. */
 const ENV = { POPULI_LEASE_TTL_MS: '120000', POPULI_LEASE_STOP_GRACE_MS: String(GRACE_MS) }
 
 export async function reportTasks(bench: Bench): Promise<Report> {
@@ -44,7 +44,7 @@ export async function reportTasks(bench: Bench): Promise<Report> {
   }
 }
 
-const taskRatio = (ours: TaskFigures, theirs: TaskFigures) => ({
+const taskRatio = (ours: TaskStatistics, theirs: TaskStatistics) => ({
   p50Ms: rounded(ours.alone.p50Ms / theirs.alone.p50Ms),
   tasksPerSecond: rounded(ours.together.tasksPerSecond / theirs.together.tasksPerSecond, 3),
 })
@@ -79,7 +79,7 @@ async function compareWithRelease(
   }
 }
 
-const streamReport = (ours: StreamFigures, theirs: StreamFigures): Report => ({
+const streamReport = (ours: StreamStatistics, theirs: StreamStatistics): Report => ({
   ours,
   peer: { name: 'http', ...theirs },
   ratio: { mibPerSecond: rounded(ours.mibPerSecond / theirs.mibPerSecond, 3) },
@@ -89,7 +89,7 @@ export async function reportCancel({ options, folder, say, started }: Bench): Pr
   const cluster = await started(new EmbeddedCluster(folder, options.nodes, ENV))
   const { submitter } = await cluster.roles()
   say(`${options.nodes} voters, ${options.rounds} rounds`)
-  const figures = await benchCancel(submitter, { ...options, say })
-  say(`\n${cancelLine(figures)}`)
-  return { ours: { voters: options.nodes, ...figures }, peer: null, ratio: null }
+  const statistics = await benchCancel(submitter, { ...options, say })
+  say(`\n${cancelLine(statistics)}`)
+  return { ours: { voters: options.nodes, ...statistics }, peer: null, ratio: null }
 }

@@ -1,7 +1,7 @@
 /**
  * `bench tasks`: measures work that is submitted to another node, compared with an HTTP request that starts the same
  * command. Tasks run one at a time, which shows the latency of every step, and many at once, which shows the cost of
- * each task. Rounds alternate, and each figure is the median of its rounds. The first round does not count, because
+ * each task. Rounds alternate, and each result is the median of its rounds. The first round does not count, because
  * programs are still being compiled.
  */
 import { median, rounded } from './stats.ts'
@@ -16,15 +16,15 @@ export const COMMAND: Work = { kind: 'command', argv: ['true'] }
 /** Offered by every node of the bench; returns at once. */
 export const FUNCTION: Work = { kind: 'function', name: 'noop' }
 
-interface Figures extends MeasuredTasks {
+interface Statistics extends MeasuredTasks {
   readonly rounds: number
 }
 
-export interface TaskFigures {
+export interface TaskStatistics {
   /** One task at a time. */
-  readonly alone: Figures
+  readonly alone: Statistics
   /** As many tasks at once as there are clients. */
-  readonly together: Figures
+  readonly together: Statistics
 }
 
 interface TaskOptions {
@@ -40,11 +40,11 @@ interface Entrant {
   readonly work: Work
 }
 
-/** Measures the entrants in turns. @returns the figures of each, under its name. */
+/** Measures the entrants in turns. @returns the results of each, under its name. */
 export async function benchTasks<Name extends string>(
   named: Readonly<Record<Name, Entrant>>,
   options: TaskOptions,
-): Promise<Record<Name, TaskFigures>> {
+): Promise<Record<Name, TaskStatistics>> {
   const entrants = Object.entries<Entrant>(named).map(([name, entrant]) => ({
     ...entrant,
     name,
@@ -63,15 +63,15 @@ export async function benchTasks<Name extends string>(
       together.push(many)
     }
   }
-  const figures = entrants.map(({ name, alone, together }) => [
+  const statistics = entrants.map(({ name, alone, together }) => [
     name,
-    { alone: figuresOf(alone), together: figuresOf(together) },
+    { alone: statisticsOf(alone), together: statisticsOf(together) },
   ])
-  return Object.fromEntries(figures)
+  return Object.fromEntries(statistics)
 }
 
 /** Medians of the rounds, except that `samples` is their sum and `maxMs` the maximum of all. */
-export function figuresOf(rounds: readonly MeasuredTasks[]): Figures {
+export function statisticsOf(rounds: readonly MeasuredTasks[]): Statistics {
   const of = (key: keyof MeasuredTasks): number => rounded(median(rounds.map((one) => one[key])), 3)
   return {
     rounds: rounds.length,
@@ -88,4 +88,4 @@ export function figuresOf(rounds: readonly MeasuredTasks[]): Figures {
 const lineOf = (alone: MeasuredTasks, together: MeasuredTasks): string =>
   `alone: started after ${alone.startP50Ms.toFixed(2)} ms, ended after ${alone.p50Ms.toFixed(2)} ms (p99 ${alone.p99Ms.toFixed(2)})   together: ${together.tasksPerSecond.toFixed(0)} tasks/s, p50 ${together.p50Ms.toFixed(1)} ms`
 
-export const taskLine = ({ alone, together }: TaskFigures): string => lineOf(alone, together)
+export const taskLine = ({ alone, together }: TaskStatistics): string => lineOf(alone, together)

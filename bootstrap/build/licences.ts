@@ -1,4 +1,4 @@
-/** The licences of the packages that are part of the bundle. Most of them ask that their text goes along. */
+/** The licences of the packages that are part of the bundle. Most of them ask that their text is included. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 

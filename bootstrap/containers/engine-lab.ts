@@ -1,6 +1,6 @@
 /**
  * Real container engines for tests and drills: rootless podman, Docker's daemon and a registry on loopback, with an account and an image
- * of their own. All of it lives in mount and network namespaces, so the machine's accounts and engines are not touched.
+ * of their own. All of it runs in mount and network namespaces, so the machine's accounts and engines are not touched.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -55,7 +55,7 @@ tar -C image -cf image.tar .
 const execute = promisify(execFile)
 
 /** Why this machine cannot have a lab; `undefined` when it can try. */
-export function labObstacle(): string | undefined {
+export function labBlocker(): string | undefined {
   if (process.getuid?.() !== 0) return 'it needs root'
   return NEEDED.every(existsSync)
     ? undefined
@@ -144,7 +144,7 @@ export class EngineLab {
     await this.untilWorks('the registry', ['busybox', 'wget', '-qO-', `http://${REGISTRY}/v2/`])
   }
 
-  /** Stops Docker's daemon, or the processes of podman that look after containers. The containers go on. */
+  /** Stops Docker's daemon, or the processes of podman that supervise containers. The containers go on. */
   freeze(engine: EngineName): void {
     this.frozen =
       engine === 'docker'

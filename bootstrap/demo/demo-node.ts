@@ -176,7 +176,7 @@ export class DemoNode {
     return shape.parse(JSON.parse(await this.cli([...args, '--json'])))
   }
 
-  /** The output of `populi status --json`, without a process for each look: those would take the time from the nodes. */
+  /** The output of `populi status --json`, without a process for each poll: those would take the time from the nodes. */
   async status(): Promise<Status> {
     return statusShape.parse(await controlClient(this.dataDir).status())
   }

@@ -29,7 +29,7 @@ export interface DemoTraining {
   readonly exitCode: number | null
   /** What the training printed on both machines. */
   readonly printed: readonly string[]
-  /** The checkpoint that came home. */
+  /** The checkpoint that was downloaded. */
   readonly checkpoint: string
 }
 

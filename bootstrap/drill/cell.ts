@@ -1,4 +1,4 @@
-/** One cell of the table: a task with one fault at one step of its life, and the facts about what happened. */
+/** One cell of the table: a task with one fault at one step of its lifecycle, and the facts about what happened. */
 
 import { join } from 'node:path'
 import type { LeaseView, TaskDetailView } from '../../src/node/control/index.ts'
@@ -9,7 +9,7 @@ import type { Fault } from './faults.ts'
 import { RunLimits } from './run-limits.ts'
 import type { Step } from './steps.ts'
 import { SubmissionProcess } from './submission-process.ts'
-import { type LifeOfExecution, TaskLife } from './task-life.ts'
+import { type ExecutionLifecycle, TaskLifecycle } from './task-lifecycle.ts'
 import { becomes, until } from './waiting.ts'
 
 /** A task reaches each step within a second, or within ten on a busy machine. */
@@ -20,7 +20,7 @@ export const REACHED_WITHIN_MS = 20_000
  */
 export const ENDS_WITHIN_TTLS = 4
 /** Additional time for elections, dials and processes on a busy machine. */
-export const PATIENCE_MS = 15_000
+export const TIMEOUT_MS = 15_000
 
 /** The facts about a cell. `judge.ts` decides whether they are acceptable. */
 export interface CellFacts {
@@ -30,7 +30,7 @@ export interface CellFacts {
   readonly taskId: string | undefined
   /** The task as the submitter reports it; undefined when the submitter does not know it. */
   readonly task: TaskDetailView | undefined
-  readonly executions: readonly LifeOfExecution[]
+  readonly executions: readonly ExecutionLifecycle[]
   /** The output that the submitter has stored, of all executions. */
   readonly output: string
   readonly cli: { readonly exitCode: number | undefined; readonly results: number }
@@ -57,27 +57,27 @@ export async function runCell(
 ): Promise<CellFacts> {
   const roles = await mesh.whole()
   const startedAt = performance.now()
-  const life = new TaskLife(join(folder, 'life'))
+  const lifecycle = new TaskLifecycle(join(folder, 'life'))
   await containers?.lab.give(folder)
   const { submitter, worker } = roles
   const holder = roles[step.at]
   holder.holds.arm(step.hook)
-  if (step.ends) life.finish()
+  if (step.ends) lifecycle.finish()
   const cli = new SubmissionProcess(
     step,
     submitter,
     worker.name,
-    life,
+    lifecycle,
     containers && ['--image', IMAGE, '--path', 'drill'],
   )
   try {
-    await reachStep(step, roles, life, cli)
+    await reachStep(step, roles, lifecycle, cli)
     const limits = new RunLimits()
     const { mustBeOver, wasUnguarded } = limits
     const release = (): void => holder.holds.release(step.hook)
     await fault.happens({ ...roles, ttlMs, containers, mustBeOver, wasUnguarded, release })
-    life.finish()
-    const withinMs = ttlMs * ENDS_WITHIN_TTLS + PATIENCE_MS
+    lifecycle.finish()
+    const withinMs = ttlMs * ENDS_WITHIN_TTLS + TIMEOUT_MS
     let task: TaskDetailView | undefined
     const nodesEnded: string[] = []
     await becomes(async () => {
@@ -86,7 +86,7 @@ export async function runCell(
       return task?.endedUnixMs !== undefined
     }, withinMs)
     cli.askForEnd()
-    await becomes(() => cli.exitCode !== undefined, PATIENCE_MS)
+    await becomes(() => cli.exitCode !== undefined, TIMEOUT_MS)
     return {
       step,
       fault,
@@ -94,23 +94,28 @@ export async function runCell(
       taskId: cli.taskId,
       task,
       ...(await whatIsLeft(roles, cli.taskId, withinMs)),
-      executions: life.executions(),
+      executions: lifecycle.executions(),
       output: await outputAt(roles, cli.taskId),
       cli: { exitCode: cli.exitCode, results: cli.results },
       nodesEnded,
-      overdue: limits.overdue(life.executions(), task),
+      overdue: limits.overdue(lifecycle.executions(), task),
       isInContainer: containers !== undefined,
       tookMs: Math.round(performance.now() - startedAt),
     }
   } finally {
     cli.kill()
-    life.finish()
+    lifecycle.finish()
   }
 }
 
-async function reachStep(step: Step, roles: Roles, life: TaskLife, cli: SubmissionProcess): Promise<void> {
+async function reachStep(
+  step: Step,
+  roles: Roles,
+  lifecycle: TaskLifecycle,
+  cli: SubmissionProcess,
+): Promise<void> {
   if (step.cancels) {
-    await until('the command runs', REACHED_WITHIN_MS, () => life.hasBegun && cli.taskId !== undefined)
+    await until('the command runs', REACHED_WITHIN_MS, () => lifecycle.hasBegun && cli.taskId !== undefined)
     cli.cancel()
   }
   const { holds } = roles[step.at]

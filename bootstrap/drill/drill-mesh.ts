@@ -10,7 +10,7 @@ import { until } from './waiting.ts'
 
 const NAMES = ['a', 'b', 'c'] as const
 const WHOLE_WITHIN_MS = 60_000
-const LOOK_MS = 50
+const POLL_MS = 50
 
 /** The roles of the nodes in a cell. The third node is only a voter, and leads the authority when the cell begins. */
 export interface Roles {
@@ -23,7 +23,7 @@ export interface Roles {
 export interface Containers {
   readonly lab: EngineLab
   readonly engine: EngineName
-  /** The nodes have it as the path `drill`. The lives of the commands are below it. */
+  /** The nodes have it as the path `drill`. The records of the commands are below it. */
   readonly folder: string
 }
 
@@ -102,7 +102,7 @@ export class DrillMesh {
         leader = await this.agreedLeader()
         return leader !== undefined
       },
-      LOOK_MS,
+      POLL_MS,
     )
     const third = present(
       this.nodes.find(({ name }) => name === leader),

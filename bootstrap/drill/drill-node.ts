@@ -104,7 +104,7 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** Without folders that go along with tasks, the guardian is the only child process of a node. */
+/** Without folders that are uploaded with tasks, the guardian is the only child process of a node. */
 function childrenOf(pid: number): readonly number[] {
   return processes().filter((one) => {
     const stat = readStat(one)

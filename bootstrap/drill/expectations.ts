@@ -73,8 +73,8 @@ export function expectedOf(step: Step, fault: Fault): readonly Ending[] {
   const table = step.isDetached ? EXPECTED_DETACHED : EXPECTED
   const row = present(table[fault.name], `what is expected of ${fault.name}`).split(/\s+/)
   assert(row.length === PHASES.length, `${fault.name}: one word per phase`)
-  const letters = [...present(row[PHASES.indexOf(step.phase)], 'a word')] as Ending[]
-  return step.fallback === 'none' ? letters.map((letter) => (letter === 'S' ? 'F' : letter)) : letters
+  const messages = [...present(row[PHASES.indexOf(step.phase)], 'a word')] as Ending[]
+  return step.fallback === 'none' ? messages.map((message) => (message === 'S' ? 'F' : message)) : messages
 }
 
 export const endingText = (ending: Ending): string => ENDINGS[ending]

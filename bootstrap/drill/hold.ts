@@ -15,7 +15,7 @@ import { FILES_HOOKS } from './files/files-hooks.ts'
 import { holdFile } from './holds.ts'
 import { HOOKS, type Hook } from './hooks.ts'
 
-const LOOK_MS = 5
+const POLL_MS = 5
 
 type Method = (this: unknown, ...args: unknown[]) => unknown
 
@@ -43,14 +43,14 @@ function wrap(original: Method, step: string, hook: Hook, folder: string): Metho
   const isHeld = (): boolean => existsSync(file('reached')) && !existsSync(file('released'))
 
   const released = async (): Promise<void> => {
-    while (isHeld()) await sleep(LOOK_MS)
+    while (isHeld()) await sleep(POLL_MS)
     held = undefined
   }
 
   /** The whole process waits, as it does in a long call to the file system. */
   const block = (): void => {
     const nothing = new Int32Array(new SharedArrayBuffer(4))
-    while (isHeld()) Atomics.wait(nothing, 0, 0, LOOK_MS)
+    while (isHeld()) Atomics.wait(nothing, 0, 0, POLL_MS)
   }
 
   return function (this: unknown, ...args: unknown[]): unknown {

@@ -13,7 +13,7 @@ import { DrillFailure } from './drill-failure.ts'
 const INSIDE = 'POPULI_DRILL_INSIDE'
 /** Enough for the databases of a mesh, which take a few MiB, and their logs. */
 const DISK = '48m'
-/** Enough for the folders of a user that go along with commands. */
+/** Enough for the folders of a user that are uploaded with commands. */
 const HOME_DISK = '16m'
 
 export const isInside = (): boolean => process.env[INSIDE] !== undefined
@@ -34,7 +34,7 @@ export async function runInside(): Promise<number> {
   return typeof code === 'number' ? code : 1
 }
 
-/** Makes room for the names of network namespaces, which are visible only inside. */
+/** Makes space for the names of network namespaces, which are visible only inside. */
 export async function prepareWorld(): Promise<void> {
   // Some machines lack iptables, and every mesh needs it, so this is checked once at the start.
   await run('iptables', ['--version'])

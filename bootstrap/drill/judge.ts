@@ -1,7 +1,7 @@
 /** Checks the promises, which hold for every step and fault. `expectations.ts` contains the expected ends. */
 import type { CellFacts } from './cell.ts'
 import { type Ending, endingText, expectedOf } from './expectations.ts'
-import { isWhole, overlaps } from './task-life.ts'
+import { isWhole, overlaps } from './task-lifecycle.ts'
 
 export interface Verdict {
   readonly step: string
@@ -53,7 +53,7 @@ export function outcomeOf({ task, roles }: Pick<CellFacts, 'task' | 'roles'>): s
 
 function unexpected(facts: CellFacts): readonly string[] {
   const { step, fault, task, roles } = facts
-  const letters: Partial<Record<string, Ending>> = {
+  const messages: Partial<Record<string, Ending>> = {
     completed: task?.node === roles.worker ? 'W' : 'S',
     cancelled: 'C',
     failed: 'F',
@@ -61,8 +61,8 @@ function unexpected(facts: CellFacts): readonly string[] {
   // A task with an image never moves to its submitter by itself. It is placed again.
   const again = (ending: Ending): Ending => (ending === 'S' && facts.isInContainer ? 'W' : ending)
   const expected = expectedOf(step, fault).map(again)
-  const letter = letters[task?.state ?? '']
-  if (letter !== undefined && expected.includes(letter)) return []
+  const message = messages[task?.state ?? '']
+  if (message !== undefined && expected.includes(message)) return []
   return [`expected: ${expected.map(endingText).join(' or ')}`]
 }
 

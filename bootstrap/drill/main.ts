@@ -101,10 +101,10 @@ async function facade(argv: readonly string[]): Promise<boolean> {
   const say = sayer(json)
   const folder = await mkdtemp(join(tmpdir(), 'populi-drill-'))
   const verdict = await drillFacade({ folder, forMs: minutes * 60_000, seed, say })
-  const { violations, ok, ...figures } = verdict
+  const { violations, ok, ...statistics } = verdict
   for (const text of violations) say(`FAIL ${text}`)
   say(
-    Object.entries(figures)
+    Object.entries(statistics)
       .map(([name, value]) => `${name} ${value}`)
       .join(', '),
   )

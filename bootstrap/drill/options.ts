@@ -1,10 +1,10 @@
-import { ENGINES, labObstacle } from '../containers/engine-lab.ts'
+import { ENGINES, labBlocker } from '../containers/engine-lab.ts'
 import { type CellOptions, readCells } from './cell-options.ts'
 import { DrillFailure } from './drill-failure.ts'
 import { ENGINE_FAULTS, FAULTS, type Fault } from './faults.ts'
 import { STEPS, type Step } from './steps.ts'
 
-/** The default selection: each phase of a task's life, and each kind of fault. The others are variations of these. */
+/** The default selection: each phase of a task's lifecycle, and each kind of fault. The others are variations of these. */
 const USUAL_STEPS: readonly string[] = [
   'lease requested',
   'lease granted, not offered',
@@ -50,8 +50,8 @@ export function readOptions(argv: readonly string[]): CellOptions<Step, Fault> {
   const engine = ENGINES.find((name) => name === argv[at + 1])
   if (engine === undefined)
     throw new DrillFailure(`--engine ${argv[at + 1] ?? ''}: expected ${ENGINES.join(' or ')}`)
-  const obstacle = labObstacle()
-  if (obstacle !== undefined) throw new DrillFailure(`--engine: ${obstacle}`)
+  const blocker = labBlocker()
+  if (blocker !== undefined) throw new DrillFailure(`--engine: ${blocker}`)
   const options = readCells(argv.toSpliced(at, 2), {
     ...{ steps: STEPS, faults: [...FAULTS, ...ENGINE_FAULTS] },
     ...{ usualSteps: CONTAINER_STEPS, usualFaults: CONTAINER_FAULTS },

@@ -11,8 +11,8 @@ import { DrillFailure } from './drill-failure.ts'
 import { until } from './waiting.ts'
 
 /** It only decides when a drill that hangs is reported. */
-const PATIENCE_MS = 240_000
-const LOOK_MS = 200
+const TIMEOUT_MS = 240_000
+const POLL_MS = 200
 /** No lease ends because the machine is slow. */
 const ENV = { POPULI_LEASE_TTL_MS: '120000', POPULI_PEER_PORT: '0', POPULI_FACADE_PORT: '0' }
 
@@ -61,18 +61,18 @@ const once = (
 ): Promise<void> =>
   until(
     `${node.name}: ${what}`,
-    PATIENCE_MS,
+    TIMEOUT_MS,
     () =>
       isSo(controlClient(node.dataDir)).catch((thrown: unknown) => {
         if (thrown instanceof CodedError) return false
         throw thrown
       }),
-    LOOK_MS,
+    POLL_MS,
   )
 
 /** Repeats a command while its exit code says "try again", as a script would. */
 async function insist(node: DemoNode, args: readonly string[]): Promise<string> {
-  const end = performance.now() + PATIENCE_MS
+  const end = performance.now() + TIMEOUT_MS
   for (;;) {
     try {
       return await node.cli(args)
@@ -180,6 +180,6 @@ async function comeBack({ desk, reborn }: Cast, say: Say): Promise<void> {
 }
 
 async function runs(node: DemoNode, where: readonly string[]): Promise<void> {
-  const taskId = await node.cli(['submit', ...where, '--deadline', `${PATIENCE_MS / 1000}s`, '--', 'true'])
+  const taskId = await node.cli(['submit', ...where, '--deadline', `${TIMEOUT_MS / 1000}s`, '--', 'true'])
   await node.cli(['wait', taskId.trim()])
 }

@@ -1,4 +1,4 @@
-/** The rows of the table: the step of its life that the task has reached when the fault happens. */
+/** The rows of the table: the step of its lifecycle that the task has reached when the fault happens. */
 import type { HookName } from './hooks.ts'
 
 export type Phase =
@@ -51,7 +51,7 @@ const nowhereElse = (...[hook, at, phase]: Parameters<typeof attached>): Step =>
   fallback: 'none',
 })
 
-/** In the order of a task's life. At the end come the steps of detached tasks, and of tasks without a fallback. */
+/** In the order of a task's lifecycle. At the end come the steps of detached tasks, and of tasks without a fallback. */
 export const STEPS: readonly Step[] = [
   attached('journalled, not placed', 'submitter', 'placing'),
   attached('lease requested', 'submitter', 'leasing'),

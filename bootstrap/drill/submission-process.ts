@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { z } from 'zod'
 import type { DrillNode } from './drill-node.ts'
 import type { Step } from './steps.ts'
-import type { TaskLife } from './task-life.ts'
+import type { TaskLifecycle } from './task-lifecycle.ts'
 
 /** An event of `run`, or the task in the answer of `submit` and `wait`. */
 const line = z.looseObject({
@@ -24,10 +24,16 @@ export class SubmissionProcess {
   private readonly isDetached: boolean
   private readonly children: ChildProcess[] = []
 
-  constructor(step: Step, node: DrillNode, on: string, life: TaskLife, options: readonly string[] = []) {
+  constructor(
+    step: Step,
+    node: DrillNode,
+    on: string,
+    lifecycle: TaskLifecycle,
+    options: readonly string[] = [],
+  ) {
     this.node = node
     this.isDetached = step.isDetached
-    const variables = Object.entries(life.env).flatMap(([name, value]) => ['--env', `${name}=${value}`])
+    const variables = Object.entries(lifecycle.env).flatMap(([name, value]) => ['--env', `${name}=${value}`])
     const work = [
       '--json',
       '--on',
@@ -37,7 +43,7 @@ export class SubmissionProcess {
       ...variables,
       ...options,
       '--',
-      ...life.argv,
+      ...lifecycle.argv,
     ]
     if (step.isDetached) this.start(['submit', ...work])
     else this.follow(['run', ...work])

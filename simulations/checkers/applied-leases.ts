@@ -1,7 +1,7 @@
 /**
  * The leases as the replicated log made them. Each entry is taken from the node that applied it first. This is a model
  * for several checkers and no checker itself. The suite updates it *after* the checkers have seen an observation;
- * `isNews` tells them whether an entry is applied for the first time.
+ * `isUpdate` tells them whether an entry is applied for the first time.
  *
  * Each log of the run has its own leases (`takeovers.ts`). A takeover begins with those of the copy that took over.
  */
@@ -44,7 +44,7 @@ export class AppliedLeases implements Observer {
   }
 
   /** Whether this is the first application of its entry. */
-  isNews({ index, node }: LeaseEvent): boolean {
+  isUpdate({ index, node }: LeaseEvent): boolean {
     const { lastIndex, lastNode } = this.logOf(index)
     return index > lastIndex || (index === lastIndex && node === lastNode)
   }
@@ -74,7 +74,7 @@ export class AppliedLeases implements Observer {
         this.logs.set(observation.index, new LogLeases(observation.leases))
         return
       case 'life-began':
-        // After a restart the node may apply its last entry again, which is then not news.
+        // After a restart the node may apply its last entry again, which is then nothing new.
         for (const log of this.logs.values()) if (observation.node === log.lastNode) log.lastNode = undefined
         return
       case 'lease-granted': {
@@ -102,7 +102,7 @@ export class AppliedLeases implements Observer {
   }
 
   private take(event: LeaseEvent): boolean {
-    if (!this.isNews(event)) return false
+    if (!this.isUpdate(event)) return false
     const log = this.logOf(event.index)
     log.lastIndex = event.index
     log.lastNode = event.node

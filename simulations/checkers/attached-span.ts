@@ -2,14 +2,14 @@
  * The submitter's own lease of an attached task (ADR 0013). A worker executes only within the span that its submitter
  * gave it: `T·(1−ρ)` on the worker's clock, from the offer or from the sending of a renewal that was answered. A
  * submitter executes the task at home without the authority only when no worker has such a span, or the worker has
- * reported that it is quiet. A detached task is never executed without a lease, unless it is bound.
+ * reported that it is terminated. A detached task is never executed without a lease, unless it is bound.
  */
 import type { PeerId, ScopeKey, TaskId } from '../../src/base/index.ts'
 import type { Observation, Observed } from '../observation.ts'
 import type { LeaseOrNone } from '../work-facts.ts'
 import { type Checker, REMEMBERED_ENDED_MAX, RecentMap, type Sink } from './checker.ts'
 import type { Clocks } from './clocks.ts'
-import { keyOfTask } from './quiet-at-end.ts'
+import { keyOfTask } from './terminated-at-end.ts'
 
 /** Tolerance for rounding errors in sums of clock readings. */
 const ROUNDING_MS = 0.001

@@ -3,7 +3,7 @@ import type { PeerId, ScopeKey } from '../../src/base/index.ts'
 import type { Observation, Observer } from '../observation.ts'
 import type { LeaseOrNone } from '../work-facts.ts'
 import { REMEMBERED_ENDED_MAX, RecentMap } from './checker.ts'
-import { keyOfTask } from './quiet-at-end.ts'
+import { keyOfTask } from './terminated-at-end.ts'
 
 export class BoundAttempts implements Observer {
   private readonly kinds = new RecentMap<string, 'attached' | 'detached'>(REMEMBERED_ENDED_MAX)

@@ -9,7 +9,7 @@ import type { LeaseOrNone } from '../work-facts.ts'
 import type { BoundAttempts } from './bound-attempts.ts'
 import type { Checker, Sink } from './checker.ts'
 import { attemptOf } from './journal-first.ts'
-import { keyOfTask } from './quiet-at-end.ts'
+import { keyOfTask } from './terminated-at-end.ts'
 
 export class BoundStays implements Checker {
   readonly name = 'bound-stays'

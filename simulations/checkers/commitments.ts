@@ -83,7 +83,7 @@ export class Commitments implements Observer {
         if (observation.role === 'leader') this.someoneLed = true
         return
       case 'log-writing':
-        for (const entry of observation.entries) this.noteConfiguration(entry)
+        for (const entry of observation.entries) this.recordConfiguration(entry)
         return
       case 'commit-advanced':
         this.commit(observation.node, observation.index)
@@ -169,7 +169,7 @@ export class Commitments implements Observer {
    * The log that a scope begins with (`populi init`) is committed by definition, because there was no leader before.
    */
   private given({ log }: Observed<'life-began'>): void {
-    for (const entry of log.entries) this.noteConfiguration(entry)
+    for (const entry of log.entries) this.recordConfiguration(entry)
     const commitIndex = log.hardState?.commitIndex ?? 0
     const progress = this.progressOf(0)
     if (this.someoneLed || commitIndex <= progress.last) return
@@ -177,7 +177,7 @@ export class Commitments implements Observer {
     progress.last = commitIndex
   }
 
-  private noteConfiguration({ index, term, configuration }: EntryFact): void {
+  private recordConfiguration({ index, term, configuration }: EntryFact): void {
     if (configuration === undefined) return
     const known = this.newestOfTerm.get(term)
     if (known === undefined || known.index < index) this.newestOfTerm.set(term, { index, configuration })

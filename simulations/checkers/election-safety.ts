@@ -38,7 +38,7 @@ export class ElectionSafety implements Checker {
         return
       case 'log-written':
       case 'snapshot-installed':
-        this.noteDurable(observation.node)
+        this.recordDurable(observation.node)
         return
       case 'life-began': {
         const { hardState } = observation.log
@@ -96,7 +96,7 @@ export class ElectionSafety implements Checker {
    * The suite updates the logs after the checkers, so the write that is still pending here is the one that became
    * durable.
    */
-  private noteDurable(node: PeerId): void {
+  private recordDurable(node: PeerId): void {
     const { pending } = this.logs.of(node)
     const hardState = pending?.kind === 'write' ? pending.write.hardState : pending?.hardState
     if (hardState?.vote !== undefined) this.durable.set(`${node} ${hardState.term}`, hardState.vote)

@@ -8,7 +8,7 @@ import type { AppliedLeases } from './applied-leases.ts'
 import type { Checker, Sink } from './checker.ts'
 import type { Takeovers } from './takeovers.ts'
 
-/** A leader looks at its duties twice a second. */
+/** A leader checks its duties twice a second. */
 const WITHIN_MS = 1200
 
 export class ExpelledLeases implements Checker {
@@ -54,7 +54,7 @@ export class ExpelledLeases implements Checker {
         this.revoked.add(observation.leaseId)
         return
       case 'lease-ended':
-        if (observation.how === 'expired' && this.leases.isNews(observation)) this.expired(observation)
+        if (observation.how === 'expired' && this.leases.isUpdate(observation)) this.expired(observation)
         return
       default:
         return

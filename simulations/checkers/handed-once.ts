@@ -1,6 +1,6 @@
 /**
- * A task that is handed over enters at most one journal, once, also after that journal has dropped it. A note says `kept` only when
- * the keeper's journal has the task. In the end every acknowledged task has ended in its journal, and no note is open. Only a task
+ * A task that is handed over enters at most one journal, once, also after that journal has dropped it. A record says `kept` only when
+ * the keeper's journal has the task. In the end every acknowledged task has ended in its journal, and no record is open. Only a task
  * that was withdrawn, or that may have no other keeper, can end without a journal.
  */
 import type { PeerId, TaskId } from '../../src/base/index.ts'
@@ -11,8 +11,8 @@ const FINAL: ReadonlySet<string> = new Set(['completed', 'failed', 'cancelled'])
 
 interface Handed {
   readonly laptop: PeerId
-  /** `undefined` when the laptop's disk has no note. */
-  note: Observed<'hand-over-noted'>['state'] | undefined
+  /** `undefined` when the laptop's disk has no record. */
+  entry: Observed<'hand-over-noted'>['state'] | undefined
   journal?: { readonly node: PeerId; readonly state: string }
   begun?: Observed<'hand-over-begun'>
   isWithdrawn?: true
@@ -21,7 +21,7 @@ interface Handed {
 export class HandedOnce implements Checker {
   readonly name = 'handed-once'
   private readonly sink: Sink
-  /** The first `REMEMBERED_ENDED_MAX` tasks, from their first note on. */
+  /** The first `REMEMBERED_ENDED_MAX` tasks, from their first record on. */
   private readonly tasks = new Map<TaskId, Handed>()
 
   constructor(sink: Sink) {
@@ -46,16 +46,16 @@ export class HandedOnce implements Checker {
     if (handed !== undefined) Object.assign(handed, change)
   }
 
-  /** The new process reports the notes that it finds. */
+  /** The new process reports the records that it finds. */
   private restarted(node: PeerId): void {
-    for (const handed of this.tasks.values()) if (handed.laptop === node) handed.note = undefined
+    for (const handed of this.tasks.values()) if (handed.laptop === node) handed.entry = undefined
   }
 
   private noted({ node, task, state, atMs }: Observed<'hand-over-noted'>): void {
     if (!this.tasks.has(task) && this.tasks.size >= REMEMBERED_ENDED_MAX) return
-    const handed = this.tasks.get(task) ?? { laptop: node, note: state }
+    const handed = this.tasks.get(task) ?? { laptop: node, entry: state }
     this.tasks.set(task, handed)
-    handed.note = state === 'removed' ? undefined : state
+    handed.entry = state === 'removed' ? undefined : state
     if (state === 'kept' && (handed.journal?.node ?? node) === node)
       this.report(`task ${task} counts as kept, but no keeper has it in its journal`, node, atMs)
   }
@@ -81,11 +81,11 @@ export class HandedOnce implements Checker {
   }
 }
 
-function faultAtEnd({ laptop, note, journal, begun, isWithdrawn }: Handed): string | undefined {
+function faultAtEnd({ laptop, entry, journal, begun, isWithdrawn }: Handed): string | undefined {
   if (journal !== undefined && !FINAL.has(journal.state))
     return `${isWithdrawn ? 'was withdrawn, but ' : ''}is still ${journal.state}`
-  if (note !== undefined && note !== 'over') return `has a note that is still ${note}`
+  if (entry !== undefined && entry !== 'over') return `has a note that is still ${entry}`
   if (begun === undefined || journal?.node === laptop) return undefined
-  if (note === undefined) return 'is not known any more where it was typed'
+  if (entry === undefined) return 'is not known any more where it was typed'
   return journal !== undefined || isWithdrawn || begun.isKeeperRequired ? undefined : 'was in no journal'
 }

@@ -34,13 +34,13 @@ import { NodeLogs } from './node-logs.ts'
 import { OneFinalResult } from './one-final-result.ts'
 import { OneMesh } from './one-mesh.ts'
 import { OutputKept } from './output-kept.ts'
-import { QuietAtEnd } from './quiet-at-end.ts'
 import { Reconnects } from './reconnects.ts'
 import { SingleOwner } from './single-owner.ts'
 import { StateMachineSafety } from './state-machine-safety.ts'
 import { TakeoverWait } from './takeover-wait.ts'
 import { Takeovers } from './takeovers.ts'
 import { TermConsent } from './term-consent.ts'
+import { TerminatedAtEnd } from './terminated-at-end.ts'
 import { ToldTasks } from './told-tasks.ts'
 import { TrueResult } from './true-result.ts'
 import { WorkGoesOn } from './work-goes-on.ts'
@@ -109,7 +109,7 @@ export class CheckerSuite implements Observer {
       ...(options.driftBounded
         ? [
             new SingleOwner(sink, leases, takeovers, bound),
-            ...(remembers ? [new QuietAtEnd(sink)] : []),
+            ...(remembers ? [new TerminatedAtEnd(sink)] : []),
             new AttachedSpan(sink, clocks, options.driftRatio),
             new NoEarlyExpiry(sink, { leases, clocks, takeovers }, options.driftRatio),
           ]

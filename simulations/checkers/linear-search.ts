@@ -112,7 +112,7 @@ class Search {
     this.takeIdle(node, next)
     if (node.known === this.knownCount) this.end(node)
     const candidates = this.candidates(node.done)
-    this.noteProgress(node, candidates)
+    this.recordProgress(node, candidates)
     const untold = new Set<string>()
     for (const at of candidates) {
       const after = applyAction(state, this.opAt(at).action, next)
@@ -166,7 +166,7 @@ class Search {
     this.ends.set(keyOf(node), { state: node.state, used })
   }
 
-  private noteProgress({ known }: Node, candidates: readonly number[]): void {
+  private recordProgress({ known }: Node, candidates: readonly number[]): void {
     if (known <= this.best || known === this.knownCount) return
     this.best = known
     this.blocked = candidates

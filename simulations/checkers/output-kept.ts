@@ -9,7 +9,7 @@ import type { Observation, Observed } from '../observation.ts'
 import type { LeaseOrNone, Printed } from '../work-facts.ts'
 import { GAP_MARK } from '../world/printed.ts'
 import { type Checker, REMEMBERED_ENDED_MAX, RecentMap, type Sink } from './checker.ts'
-import { keyOfTask } from './quiet-at-end.ts'
+import { keyOfTask } from './terminated-at-end.ts'
 
 interface Log {
   readonly node: PeerId

@@ -1,6 +1,6 @@
 /**
  * If a node has applied an entry at an index, no node ever applies a different one there (Raft figure 3). The same
- * entries lead to the same state. Entries are applied in order, once per life, and only when they are committed. This
+ * entries lead to the same state. Entries are applied in order, once per incarnation, and only when they are committed. This
  * holds across restarts and snapshots, so the state that a disk or a snapshot has at an index is compared as well. A snapshot
  * never takes a node back, also not from the log of a takeover to an earlier one.
  */

@@ -5,7 +5,7 @@
 import type { PeerId, ScopeKey } from '../../src/base/index.ts'
 import type { Observation, Observed } from '../observation.ts'
 import { type Checker, REMEMBERED_ENDED_MAX, RecentMap, type Sink } from './checker.ts'
-import { keyOfTask } from './quiet-at-end.ts'
+import { keyOfTask } from './terminated-at-end.ts'
 
 export class TrueResult implements Checker {
   readonly name = 'true-result'
@@ -22,7 +22,7 @@ export class TrueResult implements Checker {
   observe(observation: Observation): void {
     switch (observation.type) {
       case 'command-spawned':
-        return this.noteSpawn(observation)
+        return this.recordSpawn(observation)
       case 'command-exited':
         this.exited.set(`${observation.key} ${observation.leaseId}`, observation.exitCode)
         return
@@ -37,7 +37,7 @@ export class TrueResult implements Checker {
     // All violations were reported when they happened.
   }
 
-  private noteSpawn({ key, leaseId, node, atMs }: Observed<'command-spawned'>): void {
+  private recordSpawn({ key, leaseId, node, atMs }: Observed<'command-spawned'>): void {
     const attempt = `${key} ${leaseId}`
     const before = this.spawned.get(attempt)
     this.spawned.set(attempt, node)

@@ -8,7 +8,7 @@
 import type { PeerId, ScopeKey } from '../../src/base/index.ts'
 import type { Observation, Observed } from '../observation.ts'
 import { type Checker, REMEMBERED_ENDED_MAX, RecentMap, type Sink } from './checker.ts'
-import { keyOfTask } from './quiet-at-end.ts'
+import { keyOfTask } from './terminated-at-end.ts'
 
 /** After a fault, two machines have found each other again within this time. */
 const RECOVERY_MS = 6000

@@ -10,7 +10,7 @@ import type { World } from '../world/world.ts'
 
 /** Two processes that start within a second cannot be told apart. */
 const AFTER_MS = 1500
-/** Several times longer than it takes when each connection lives for less than a second. */
+/** Several times longer than it takes when each connection lasts for less than a second. */
 const STOPS_WITHIN_MS = 20_000
 
 export class Doubles {

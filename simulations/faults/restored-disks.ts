@@ -14,7 +14,7 @@ import type { Machine } from '../world/machine.ts'
 import type { MemoryDisk } from '../world/memory-disk.ts'
 import type { World } from '../world/world.ts'
 
-const LOOK_MS = 50
+const POLL_MS = 50
 
 export interface Restore {
   /** Time from the copy until it replaces the disk. */
@@ -73,7 +73,7 @@ export class RestoredDisks {
   private startWhenLed(machine: Machine): void {
     const leader = this.world.leader()
     if (leader?.running?.authority.governs !== true) {
-      this.world.queue.after(LOOK_MS, () => this.startWhenLed(machine))
+      this.world.queue.after(POLL_MS, () => this.startWhenLed(machine))
       return
     }
     machine.start()
@@ -82,7 +82,7 @@ export class RestoredDisks {
 
   private watch(machine: Machine): void {
     if (this.hasMetAll(machine)) this.restored = undefined
-    else this.world.queue.after(LOOK_MS, () => this.watch(machine))
+    else this.world.queue.after(POLL_MS, () => this.watch(machine))
   }
 
   private hasMetAll(machine: Machine): boolean {

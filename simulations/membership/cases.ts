@@ -15,7 +15,7 @@ export interface Case {
 const SECOND_MS = 1000
 const MINUTE_MS = 60 * SECOND_MS
 /** If a death or an agreement takes longer, it counts as never reached. */
-const PATIENCE_MS = 5 * MINUTE_MS
+const TIMEOUT_MS = 5 * MINUTE_MS
 
 /** About the same number of member-hours for each size, but long enough for the heartbeats of a large mesh. */
 const usualHours = (nodes: number): number => Math.max(0.15, 30 / nodes)
@@ -132,10 +132,10 @@ function* crashOneAfterAnother(stage: Stage, how: Ending): Script {
     const detection = judge.expectDetection(node, world.now)
     stage.detections.push(detection)
     world.end(node, how)
-    yield* stage.waitFor(() => detection.everywhereMs !== undefined, PATIENCE_MS)
+    yield* stage.waitFor(() => detection.everywhereMs !== undefined, TIMEOUT_MS)
     yield 5 * SECOND_MS
     world.start(node)
-    yield* stage.waitFor(() => judge.isAgreed(), PATIENCE_MS)
+    yield* stage.waitFor(() => judge.isAgreed(), TIMEOUT_MS)
     yield 5 * SECOND_MS + random.float() * 5 * SECOND_MS
   }
 }
@@ -225,7 +225,7 @@ function* wakeUp(stage: Stage): Script {
     for (const node of sleepers)
       world.stage(world.now + random.float() * WAKE_WITHIN_MS, () => world.wake(node))
     yield WAKE_WITHIN_MS
-    yield* stage.converge(PATIENCE_MS)
+    yield* stage.converge(TIMEOUT_MS)
     yield MINUTE_MS
   }
 }
@@ -237,6 +237,6 @@ function* partition(stage: Stage): Script {
   world.partition(parts)
   yield stage.leftMs
   world.heal()
-  yield* stage.converge(PATIENCE_MS)
+  yield* stage.converge(TIMEOUT_MS)
   yield MINUTE_MS
 }

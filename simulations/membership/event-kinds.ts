@@ -3,7 +3,7 @@
  * array.
  */
 
-/** a: member, b: its life. The core may have work that is due. */
+/** a: member, b: its generation. The core may have work that is due. */
 export const TICK = 0
 /** a: from, b: to, c: connection; ref: the message. */
 export const MESSAGE = 1
@@ -13,11 +13,11 @@ export const GOSSIP = 2
 export const CLOSED = 3
 /** a: member, b: peer, c: 0 opened, 1 closed here, 2 closed by the peer. The core is informed. */
 export const TOLD = 4
-/** a: member, b: peer, c: life. The pause before a dial is over. */
+/** a: member, b: peer, c: generation. The pause before a dial is over. */
 export const DIAL = 5
-/** a: member, b: peer, c: life. A dial was answered. */
+/** a: member, b: peer, c: generation. A dial was answered. */
 export const DIALLED = 6
-/** a: member, b: peer, c: life. A dial without an answer has timed out. */
+/** a: member, b: peer, c: generation. A dial without an answer has timed out. */
 export const UNANSWERED = 7
 /** a: member, b: peer, c: connection. Checks whether it is still used. */
 export const IDLE = 8

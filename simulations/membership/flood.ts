@@ -42,13 +42,13 @@ export class Flood {
   /** By member: its connections, and those to which it forwards messages. */
   private readonly connected: number[][]
   private readonly mesh: number[][]
-  private readonly looksSoon: Uint8Array
+  private readonly pollsSoon: Uint8Array
 
   constructor(init: FloodInit) {
     this.init = init
     this.connected = Array.from({ length: init.nodes }, () => [])
     this.mesh = Array.from({ length: init.nodes }, () => [])
-    this.looksSoon = new Uint8Array(init.nodes)
+    this.pollsSoon = new Uint8Array(init.nodes)
   }
 
   publish(author: number, authorPeer: PeerId, message: GossipMessage, bytes: number): void {
@@ -81,14 +81,14 @@ export class Flood {
       remove(connected, peer)
       remove(this.mesh[node] as number[], peer)
       remove(this.mesh[peer] as number[], node)
-      this.lookSoon(peer)
+      this.pollSoon(peer)
     }
-    this.lookSoon(node)
+    this.pollSoon(node)
   }
 
   /** Gossipsub's heartbeat, which adds members to a mesh that is too small. */
-  look(node: number): void {
-    this.looksSoon[node] = 0
+  poll(node: number): void {
+    this.pollsSoon[node] = 0
     const mesh = this.mesh[node] as number[]
     if (mesh.length >= MESH_DEGREE_MIN) return
     const { random, links } = this.init
@@ -105,9 +105,9 @@ export class Flood {
     }
   }
 
-  private lookSoon(node: number): void {
-    if (this.looksSoon[node] === 1 || (this.mesh[node] as number[]).length >= MESH_DEGREE_MIN) return
-    this.looksSoon[node] = 1
+  private pollSoon(node: number): void {
+    if (this.pollsSoon[node] === 1 || (this.mesh[node] as number[]).length >= MESH_DEGREE_MIN) return
+    this.pollsSoon[node] = 1
     const { heap, random } = this.init
     heap.at(heap.now + random.float() * HEARTBEAT_MS, MESH, node, 0, 0)
   }

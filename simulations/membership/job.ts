@@ -2,8 +2,8 @@
 import { present } from '../../src/base/index.ts'
 import { MEMBERSHIP_PRESETS, type MembershipOptions } from '../../src/membership/index.ts'
 import { caseNamed } from './cases.ts'
-import type { Outcome } from './figures.ts'
 import { runCase } from './run-case.ts'
+import type { Outcome } from './statistics.ts'
 
 export interface MembershipJob {
   readonly name: string

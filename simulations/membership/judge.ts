@@ -3,16 +3,16 @@
  * and the truth.
  *
  * A *false death* is counted when a member considers another one dead that is up, has been able to answer for
- * `EXCUSED_MS`, and is in the same part of the network. The view must refer to the current life of that member. The
+ * `EXCUSED_MS`, and is in the same part of the network. The view must refer to the current generation of that member. The
  * cause does not matter. A path that works in one direction only is no excuse, because others can reach the member. A
  * *false suspicion* is defined in the same way. Both are counted once per incarnation, so after a refutation the next
  * one counts again. `falseDeathViews` counts every member that had the wrong view.
  *
  * If an incarnation was once rightly suspected or considered dead, because it could not answer, members that learn of
- * it later are not wrong. A process that has been frozen reads half a minute of news at once.
+ * it later are not wrong. A process that has been frozen reads half a minute of updates at once.
  */
 import type { Incarnation } from '../../src/base/index.ts'
-import { lifeOf, type MemberStatus } from '../../src/membership/index.ts'
+import { generationOf, type MemberStatus } from '../../src/membership/index.ts'
 import type { Ending, Facts } from './facts.ts'
 
 /** A verdict may still be on its way when a member can answer again. */
@@ -115,7 +115,7 @@ export class Judge implements Facts {
         const isTrue = this.isUp[subject] === 1 ? status === ALIVE : status === DEAD || status === LEFT
         const incarnation = this.incarnation[view] as number
         if (!isTrue || (agreed >= 0 && agreed !== incarnation)) return false
-        if (this.isUp[subject] === 1 && lifeOf(incarnation as Incarnation) !== this.life[subject])
+        if (this.isUp[subject] === 1 && generationOf(incarnation as Incarnation) !== this.life[subject])
           return false
         agreed = incarnation
       }
@@ -144,7 +144,7 @@ export class Judge implements Facts {
     this.count(atMs)
     this.isUp[node] = 0
     this.upCount -= 1
-    this.lookEverywhere(atMs)
+    this.scanEverywhere(atMs)
   }
 
   impaired(node: number, _atMs: number): void {
@@ -184,7 +184,7 @@ export class Judge implements Facts {
 
   /** Also records rightful views, for members that learn of them later. */
   private isFalse(observer: number, subject: number, incarnation: Incarnation, atMs: number): boolean {
-    if (this.isUp[subject] === 0 || lifeOf(incarnation) !== this.life[subject]) return false
+    if (this.isUp[subject] === 0 || generationOf(incarnation) !== this.life[subject]) return false
     if (incarnation <= (this.failedIncarnation[subject] as number)) return false
     if (atMs - (this.impairedUntilMs[subject] as number) < EXCUSED_MS) {
       this.failedIncarnation[subject] = incarnation
@@ -210,15 +210,15 @@ export class Judge implements Facts {
 
   private follow(subject: number, status: 'suspect' | 'dead', incarnation: Incarnation, atMs: number): void {
     const { detection } = this
-    if (detection?.node !== subject || lifeOf(incarnation) !== this.life[subject]) return
+    if (detection?.node !== subject || generationOf(incarnation) !== this.life[subject]) return
     const afterMs = atMs - detection.sinceMs
     detection.firstSuspicionMs ??= afterMs
     if (status === 'suspect') return
     detection.firstDeadMs ??= afterMs
-    this.lookEverywhere(atMs)
+    this.scanEverywhere(atMs)
   }
 
-  private lookEverywhere(atMs: number): void {
+  private scanEverywhere(atMs: number): void {
     const { detection } = this
     if (detection?.firstDeadMs === undefined || detection.everywhereMs !== undefined) return
     for (let observer = 0; observer < this.nodes; observer += 1) {

@@ -23,7 +23,7 @@ interface LinksInit {
   readonly paths: Paths
   readonly random: Random
   readonly answerOf: (node: number) => Answer
-  readonly lifeOf: (node: number) => number
+  readonly generationOf: (node: number) => number
   readonly onEnd: (node: number, peer: number, isOpen: boolean) => void
   readonly onSent: (node: number, message: StreamMessage) => void
 }
@@ -214,7 +214,7 @@ export class Links {
         this.onUnanswered(node, peer)
         return
       case 'silence':
-        heap.at(heap.now + ADDRESS_DIAL_TIMEOUT_MS, UNANSWERED, node, peer, this.init.lifeOf(node))
+        heap.at(heap.now + ADDRESS_DIAL_TIMEOUT_MS, UNANSWERED, node, peer, this.init.generationOf(node))
         return
     }
   }
@@ -228,7 +228,7 @@ export class Links {
   }
 
   private dial(node: number, peer: number): void {
-    const { heap, paths, lifeOf } = this.init
+    const { heap, paths, generationOf } = this.init
     const end = node * this.nodes + peer
     if (this.connection[end] !== 0 || !this.isDesired(end)) return
     this.attempt[end] = DIALS
@@ -238,8 +238,8 @@ export class Links {
       if (atMs >= 0) atMs = paths.signalMs(peer, node, atMs)
     }
     const isInTime = atMs >= 0 && atMs <= heap.now + ADDRESS_DIAL_TIMEOUT_MS
-    if (isInTime) heap.at(atMs, DIALLED, node, peer, lifeOf(node))
-    else heap.at(heap.now + ADDRESS_DIAL_TIMEOUT_MS, UNANSWERED, node, peer, lifeOf(node))
+    if (isInTime) heap.at(atMs, DIALLED, node, peer, generationOf(node))
+    else heap.at(heap.now + ADDRESS_DIAL_TIMEOUT_MS, UNANSWERED, node, peer, generationOf(node))
   }
 
   private isDesired(end: number): boolean {
@@ -251,7 +251,7 @@ export class Links {
   }
 
   private pauseBeforeDial(node: number, peer: number): void {
-    const { heap, random, lifeOf } = this.init
+    const { heap, random, generationOf } = this.init
     const end = node * this.nodes + peer
     if (this.attempt[end] !== RESTS) return
     this.attempt[end] = PAUSES
@@ -260,7 +260,7 @@ export class Links {
     const fullMs = Math.min(REDIAL_MS.max, REDIAL_MS.min * 2 ** Math.max(0, failures - 1))
     const pauseMs =
       failures === 0 ? graceMs * (1 + random.float() / 2) : graceMs + fullMs * (0.5 + random.float() / 2)
-    heap.at(heap.now + pauseMs, DIAL, node, peer, lifeOf(node))
+    heap.at(heap.now + pauseMs, DIAL, node, peer, generationOf(node))
   }
 
   private open(node: number, peer: number): void {

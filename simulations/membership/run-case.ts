@@ -4,9 +4,9 @@
 import { assert, Random } from '../../src/base/index.ts'
 import type { MembershipOptions } from '../../src/membership/index.ts'
 import type { Case } from './cases.ts'
-import type { Outcome } from './figures.ts'
 import { Judge } from './judge.ts'
 import { type Script, Stage } from './stage.ts'
+import type { Outcome } from './statistics.ts'
 import { World } from './world.ts'
 
 export interface RunInit {
@@ -74,7 +74,7 @@ function outcomeOf(
   lastedMs: number,
 ): Omit<Outcome, 'startDegreeMax'> {
   assert(lastedMs > 0, 'a case takes time')
-  const traffic = world.traffic.figures()
+  const traffic = world.traffic.statistics()
   const { detections } = stage
   const found = (of: (one: (typeof detections)[number]) => number | undefined): number[] =>
     detections.map(of).filter((ms) => ms !== undefined)

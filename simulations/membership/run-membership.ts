@@ -2,10 +2,10 @@
 import { writeFileSync } from 'node:fs'
 import { runAll } from '../runner/pool.ts'
 import { Progress } from '../runner/progress.ts'
-import { addUp, figuresOf, type Outcome } from './figures.ts'
 import type { MembershipJob, MembershipResult } from './job.ts'
+import { addUp, type Outcome, statisticsOf } from './statistics.ts'
 import { tableText, verdictText } from './summary.ts'
-import { type CaseFigures, verdicts } from './targets.ts'
+import { type CaseStatistics, verdicts } from './targets.ts'
 
 /** Names the measured detector in the JSON result. */
 export const PROFILE = 'ours'
@@ -41,7 +41,7 @@ export async function runMembership(plan: MembershipPlan, isJson: boolean): Prom
     },
   })
   const elapsedMs = Math.round(performance.now() - startedMs)
-  const all = figuresOfAll(plan, outcomes)
+  const all = statisticsOfAll(plan, outcomes)
   const judged = verdicts(all)
   const lines = [
     tableText(all),
@@ -65,19 +65,19 @@ function jobsOf({ nodes, cases, hours, seeds, isTwice }: MembershipPlan): Member
     )
 }
 
-function figuresOfAll(
+function statisticsOfAll(
   plan: MembershipPlan,
   outcomes: ReadonlyMap<string, readonly Outcome[]>,
-): CaseFigures[] {
+): CaseStatistics[] {
   return plan.nodes.flatMap((nodes) =>
     plan.cases.flatMap((name) => {
       const [first, ...others] = outcomes.get(groupOf({ name, nodes })) ?? []
-      return first === undefined ? [] : [{ name, nodes, ...figuresOf(addUp([first, ...others])) }]
+      return first === undefined ? [] : [{ name, nodes, ...statisticsOf(addUp([first, ...others])) }]
     }),
   )
 }
 
-function jsonLine({ nodes }: MembershipPlan, all: readonly CaseFigures[], elapsedMs: number): string {
+function jsonLine({ nodes }: MembershipPlan, all: readonly CaseStatistics[], elapsedMs: number): string {
   return JSON.stringify({
     scenario: 'membership',
     nodes: nodes.length === 1 ? nodes[0] : nodes,

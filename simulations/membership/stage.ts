@@ -10,7 +10,7 @@ import type { World } from './world.ts'
 export type Script = Generator<number, void, void>
 
 /** Interval at which conditions are checked. */
-const LOOK_MS = 100
+const POLL_MS = 100
 
 export class Stage {
   readonly world: World
@@ -53,7 +53,7 @@ export class Stage {
 
   *waitFor(condition: () => boolean, withinMs: number): Script {
     const untilMs = this.world.now + withinMs
-    while (!condition() && this.world.now < untilMs) yield LOOK_MS
+    while (!condition() && this.world.now < untilMs) yield POLL_MS
   }
 
   /** Returns `count` random members. */

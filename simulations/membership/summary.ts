@@ -1,8 +1,8 @@
-/** Formats the figures as a table. */
-import type { Percentiles } from './figures.ts'
-import type { CaseFigures, Verdict } from './targets.ts'
+/** Formats the metrics as a table. */
+import type { Percentiles } from './statistics.ts'
+import type { CaseStatistics, Verdict } from './targets.ts'
 
-type Column = readonly [head: string, cell: (one: CaseFigures) => string]
+type Column = readonly [head: string, cell: (one: CaseStatistics) => string]
 
 const COLUMNS: readonly Column[] = [
   ['case', ({ name }) => name],
@@ -24,7 +24,7 @@ const COLUMNS: readonly Column[] = [
   ['never', ({ unconverged }) => unconverged?.toString() ?? ''],
 ]
 
-export function tableText(all: readonly CaseFigures[]): string {
+export function tableText(all: readonly CaseStatistics[]): string {
   const rows = [COLUMNS.map(([head]) => head), ...all.map((one) => COLUMNS.map(([, cell]) => cell(one)))]
   const widths = COLUMNS.map((_, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)))
   return rows

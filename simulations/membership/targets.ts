@@ -1,7 +1,7 @@
 /** The targets of the failure detector with the preset `lan`. */
-import type { Figures } from './figures.ts'
+import type { Statistics } from './statistics.ts'
 
-export interface CaseFigures extends Figures {
+export interface CaseStatistics extends Statistics {
   readonly name: string
   readonly nodes: number
 }
@@ -25,9 +25,9 @@ const FALSE_DEATHS_PER_HOUR_MAX = 0.002
 /** Cases with living members and at most 5 % loss. */
 const CALM = /^(steady-[015]|tcp-5|overload)$/
 
-export const verdicts = (all: readonly CaseFigures[]): readonly Verdict[] => all.flatMap(verdictsOf)
+export const verdicts = (all: readonly CaseStatistics[]): readonly Verdict[] => all.flatMap(verdictsOf)
 
-function verdictsOf(one: CaseFigures): Verdict[] {
+function verdictsOf(one: CaseStatistics): Verdict[] {
   const found: Verdict[] = []
   const atMost = (what: string, got: number, limit: number): void => {
     found.push({ what: `${one.name}, ${one.nodes} members: ${what}`, got, limit, isMet: got <= limit })

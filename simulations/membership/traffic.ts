@@ -1,7 +1,7 @@
 /** Counts what members send: messages, their encoded bytes (payload), and an estimate of the bytes on the wire. */
 import { CARRIAGE_BYTES } from './message-sizes.ts'
 
-export interface TrafficFigures {
+export interface TrafficStatistics {
   readonly messages: number
   readonly payloadBytes: number
   readonly gossipPayloadBytes: number
@@ -41,7 +41,7 @@ export class Traffic {
     this.wire = 0
   }
 
-  figures(): TrafficFigures {
+  statistics(): TrafficStatistics {
     return {
       messages: this.messages,
       payloadBytes: this.payload.reduce((sum, bytes) => sum + bytes, 0),

@@ -71,7 +71,7 @@ export class World {
         if (!process.isRunning) return 'refuses'
         return process.isBlocked ? 'silence' : 'accepts'
       },
-      lifeOf: (node) => this.process(node).life,
+      generationOf: (node) => this.process(node).life,
       onEnd: (node, peer, isOpen) => this.flood.endChanged(node, peer, isOpen),
       onSent: (node, message) => this.traffic.sentMessage(node, streamBytes(message)),
     })
@@ -245,7 +245,7 @@ export class World {
         this.links.onGiveUp(a, b, c)
         return
       case kinds.MESH:
-        this.flood.look(a)
+        this.flood.poll(a)
         return
       default:
         ;(ref as () => void)()

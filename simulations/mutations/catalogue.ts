@@ -1,5 +1,5 @@
 /**
- * All mutations. To add one, write an entry in the file of its room. The test in `test/simulations/mutations` reports
+ * All mutations. To add one, write an entry in the file of its module. The test in `test/simulations/mutations` reports
  * mutations that no longer fit the source.
  */
 

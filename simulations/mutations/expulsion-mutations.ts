@@ -21,7 +21,7 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
     why: 'A machine that others have expelled does not believe in the expulsions that were typed on it.',
     edits: [
       {
-        file: 'src/membership/order-book.ts',
+        file: 'src/membership/order-table.ts',
         find: 'judgeExpulsions(this.expulsions(), this.self)',
         replace: 'judgeExpulsions(this.expulsions())',
       },
@@ -33,7 +33,7 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
     why: 'Machines that only an expelled machine has told of stay in the roster.',
     edits: [
       {
-        file: 'src/node/members/roster-book.ts',
+        file: 'src/node/members/member-registry.ts',
         find: 'if (isBelieved && facts',
         replace: 'if (this.isKnown(teller) && facts',
       },
@@ -45,7 +45,7 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
     why: 'Orders that a machine gave before it was expelled stay in force.',
     edits: [
       {
-        file: 'src/membership/order-book.ts',
+        file: 'src/membership/order-table.ts',
         find: "if (says.field !== 'expel' && !this.mayOrder(says.issuer)) this.held.delete(key)",
         replace: "if (says.field !== 'expel' && !this.isKnown(says.issuer)) this.held.delete(key)",
       },
@@ -113,7 +113,7 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
     why: 'The expulsions of a machine count even after the roster has dropped it.',
     edits: [
       {
-        file: 'src/membership/order-book.ts',
+        file: 'src/membership/order-table.ts',
         find: "says.field === 'expel' && this.isKnown(says.issuer) ?",
         replace: "says.field === 'expel' ?",
       },

@@ -1,5 +1,5 @@
 /**
- * Mistakes in the lives of tasks: messages that are sent before the record is on disk, execution without permission,
+ * Mistakes in the lifecycles of tasks: messages that are sent before the record is on disk, execution without permission,
  * and records that are deleted too early.
  */
 import type { Mutation } from './mutation.ts'
@@ -103,7 +103,7 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/newest-attempt.ts',
-          find: '    // The start of this life is later than any answer of the previous one.\n    this.beginSpan()',
+          find: '    // The start of this incarnation is later than any answer of the previous one.\n    this.beginSpan()',
           replace: '    this.spanEndsAt = bootMs(0)',
         },
       ],
@@ -328,8 +328,8 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
         },
         {
           file: 'simulations/world/machine.ts',
-          find: 'if (this.lastGuardian?.isQuiet === false) {',
-          replace: 'if (this.lastGuardian?.isQuiet === false && this.isInRepair) {',
+          find: 'if (this.lastGuardian?.isTerminated === false) {',
+          replace: 'if (this.lastGuardian?.isTerminated === false && this.isInRepair) {',
         },
       ],
       scenarios: ['tasks'],

@@ -29,7 +29,7 @@ export class Progress {
     stderr.write(stderr.isTTY ? `\r\u001b[K${line}${this.done === this.total ? '\n' : ''}` : `${line}\n`)
   }
 
-  note(text: string): void {
+  track(text: string): void {
     process.stderr.write(`${process.stderr.isTTY ? '\r\u001b[K' : ''}${text}\n`)
   }
 }

@@ -13,7 +13,7 @@ const LONG_LEASE_TTL_MS = 8000
 /** Average number of tasks per run. With this many, a run with several machines down still completes fifty. */
 const TASKS = 90
 
-/** Complete lives of tasks: all kinds of tasks, with faults at submitters, workers and leaders and between them. */
+/** Complete lifecycles of tasks: all kinds of tasks, with faults at submitters, workers and leaders and between them. */
 export const tasks: Scenario = {
   name: 'tasks',
   summary: '3 or 4 machines with at least fifty tasks of all kinds, and every kind of fault',

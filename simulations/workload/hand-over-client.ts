@@ -4,7 +4,7 @@
  */
 
 import { type Random, type TaskId, taskId } from '../../src/base/index.ts'
-import { isGivenUp, type Note, TAKE } from '../../src/features/keepers/node/index.ts'
+import { type HandOverRecord, isGivenUp, TAKE } from '../../src/features/keepers/node/index.ts'
 import type { Keeping } from '../world/keeping.ts'
 import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
@@ -55,9 +55,9 @@ export class HandOverClient {
   }
 
   get isAtRest(): boolean {
-    const notes = this.laptop.keeping?.handOvers.all()
+    const notices = this.laptop.keeping?.handOvers.all()
     return (
-      notes?.every((note) => note.state === 'over' && !isGivenUp(note)) === true &&
+      notices?.every((observe) => observe.state === 'over' && !isGivenUp(observe)) === true &&
       this.world.machines.every(({ running }) => running?.submitter.unfinishedCount === 0)
     )
   }
@@ -73,13 +73,13 @@ export class HandOverClient {
       ...{ on: undefined, cwd: undefined, env: {}, timeoutMs: undefined },
       keeper: isKeeperRequired ? keeper.name : undefined,
     }
-    const note = keeping.noteFor(task, request, keeper.peer)
-    // The note may reach the disk although the laptop crashes before it has acknowledged the task.
+    const observe = keeping.noticeFor(task, request, keeper.peer)
+    // The record may reach the disk although the laptop crashes before it has acknowledged the task.
     if (isCancelled) world.queue.after(random.integer(0, CANCEL_MS_MAX), () => this.cancel(task, keeper))
-    await keeping.handOvers.add(note)
+    await keeping.handOvers.add(observe)
     this.lives += 1
     world.observe({ type: 'hand-over-begun', node: this.laptop.peer, task, isKeeperRequired })
-    if (random.float() < LATE_OFFER_PART) this.offerLate(note)
+    if (random.float() < LATE_OFFER_PART) this.offerLate(observe)
     await keeping.handOvers.sync(keeper.peer)
   }
 
@@ -101,7 +101,7 @@ export class HandOverClient {
   }
 
   /** As a request does that has waited in an earlier connection. */
-  private offerLate({ keeper, offer }: Note): void {
+  private offerLate({ keeper, offer }: HandOverRecord): void {
     this.world.queue.after(this.random.integer(0, LATE_MS_MAX), () =>
       this.atLaptop(async () => {
         if (offer && !this.isStopped)

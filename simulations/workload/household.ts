@@ -139,7 +139,7 @@ export class Household {
   }
 
   private isQuarantined({ peer }: Machine): boolean {
-    return this.world.owned.some(({ running }) => running?.orders.standing(peer).isQuarantined)
+    return this.world.owned.some(({ running }) => running?.orders.adminState(peer).isQuarantined)
   }
 
   /** If a clock is ahead, an earlier order may win over a later one, so this lifts orders again until none is left. */
@@ -154,7 +154,7 @@ export class Household {
     const { world } = this
     // Preferably uses a machine that knows the order to be lifted, so that the new order is later.
     const desk =
-      world.machines.find(({ running }) => running?.orders.standing(machine.peer).isQuarantined === !on) ??
+      world.machines.find(({ running }) => running?.orders.adminState(machine.peer).isQuarantined === !on) ??
       world.machines.find(({ running }) => running !== undefined)
     const again = (): void => {
       world.queue.after(ORDER_AGAIN_MS, () => this.order(machine, on))

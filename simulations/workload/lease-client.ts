@@ -201,7 +201,7 @@ export class LeaseClient {
     await this.execute(node, { type: 'lease.revoke', leaseId, force }, DEADLINE_MS)
   }
 
-  /** Sometimes tries to renew an old lease. It never releases one, because nothing proves that its work is quiet. */
+  /** Sometimes tries to renew an old lease. It never releases one, because nothing proves that its work is terminated. */
   private async perhapsStale(
     node: MeshNode,
     { key, leaseId }: { key: ScopeKey; leaseId: LeaseId },

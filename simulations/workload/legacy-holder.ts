@@ -55,7 +55,7 @@ export class LegacyHolder {
     const call = { kind: 'grant', key, holder: peer, ttlMs } as const
     const leaseId = await this.told(call, async (mesh) => (await mesh.grant(key, name)).leaseId)
     if (leaseId === undefined || this.holdings.has(key)) return
-    const holding: Holding = { key, leaseId, quietByMs: this.quietBy(sentMs), isOver: false }
+    const holding: Holding = { key, leaseId, quietByMs: this.terminatedBy(sentMs), isOver: false }
     if (holding.quietByMs <= world.queue.nowMs) return
     this.holdings.set(key, holding)
     world.observe({ type: 'execution-started', node: peer, execution: this.nameOf(holding), key, leaseId })
@@ -77,7 +77,7 @@ export class LegacyHolder {
         const call = { kind: 'renew', key, leaseId } as const
         void this.told(call, async (mesh) => {
           await mesh.renew(String(leaseId), name)
-          holding.quietByMs = Math.max(holding.quietByMs, this.quietBy(sentMs))
+          holding.quietByMs = Math.max(holding.quietByMs, this.terminatedBy(sentMs))
           return leaseId
         })
       }
@@ -99,7 +99,7 @@ export class LegacyHolder {
     this.holdings.delete(key)
   }
 
-  private quietBy(sentMs: number): number {
+  private terminatedBy(sentMs: number): number {
     return sentMs + this.init.leaseTtlMs * (1 - this.init.driftRatio)
   }
 

@@ -149,11 +149,11 @@ export class TaskClient {
 
   private follow(submission: Submission): void {
     const { process } = this.machine
-    const note = (): void => {
+    const observe = (): void => {
       if (process?.isOver === false) this.settled(submission)
     }
-    if (submission.isSettled) note()
-    else void submission.ended.then(note)
+    if (submission.isSettled) observe()
+    else void submission.ended.then(observe)
   }
 
   private settled(submission: Submission): void {

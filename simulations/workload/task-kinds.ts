@@ -46,8 +46,8 @@ export function drawTask(
   const on =
     random.float() < ON_SOME_MACHINE_PART ? machines[random.integer(0, machines.length - 1)] : undefined
   const { kinds, workMsMax } = workload
-  if (kinds === 'lives') return drawLife(random, workMsMax, on, now)
-  if (kinds === 'nights') return drawNight(random, drawLife(random, workMsMax, on, now), workMsMax)
+  if (kinds === 'lives') return drawGeneration(random, workMsMax, on, now)
+  if (kinds === 'nights') return drawNight(random, drawGeneration(random, workMsMax, on, now), workMsMax)
   if (kinds === 'endless') {
     const argv = ['work', String(ENDLESS_MS), 'obeys']
     const request = { argv, on, cwd: undefined, env: {}, timeoutMs: undefined, attached: false }
@@ -87,7 +87,7 @@ const DETACHED_PART = 0.45
 /** Part of the tasks that may not fall back to their submitter. */
 const NO_FALLBACK_PART = 0.3
 
-function drawLife(random: Random, workMsMax: number, on: string | undefined, now: UnixMs): DrawnTask {
+function drawGeneration(random: Random, workMsMax: number, on: string | undefined, now: UnixMs): DrawnTask {
   const workMs = random.integer(5, random.float() < SHORT_PART ? SHORT_MS_MAX : workMsMax)
   const temper = random.float() < OBEYS_PART ? 'obeys' : 'ignores'
   const exitCode = random.float() < FAILS_PART ? random.integer(1, 255) : 0

@@ -19,7 +19,7 @@ const INVITED = 'intruder'
 const INVITE_MS = 3000
 const AGAIN_MS = 250
 /** Time in which the machines have to agree before the owner repeats the command on another one. */
-const PATIENCE_MS = 2500
+const TIMEOUT_MS = 2500
 /** Takeovers that begin within a second of each other are a known weakness (ADR 0050). */
 const PAUSE_MS = 1100
 /** When a smuggled machine has met the others. */
@@ -84,7 +84,7 @@ export class Theft {
     const [desk] = world.owned
     const late = [...this.typedOn].find(([, machines]) => machines.size === 0)
     if (late !== undefined) this.type(desk, late[0])
-    else if (world.queue.nowMs > this.typedAtMs + PATIENCE_MS) {
+    else if (world.queue.nowMs > this.typedAtMs + TIMEOUT_MS) {
       const missing = wrong && [...this.typedOn].find(([, machines]) => !machines.has(wrong))
       if (missing !== undefined && this.hasThiefExpelled) this.type(wrong, missing[0])
       else if (!this.hasLeader) this.type(desk, [...this.typedOn.keys()][0])
@@ -108,19 +108,19 @@ export class Theft {
   report(): void {
     const { world } = this
     if (this.typedOn.size === 0) return
-    for (const { peer: node, running, book } of world.owned) {
-      if (running === undefined || book === undefined) continue
-      const members = book.list().map(({ peer }) => peer)
+    for (const { peer: node, running, registry } of world.owned) {
+      if (running === undefined || registry === undefined) continue
+      const members = registry.list().map(({ peer }) => peer)
       const { voters } = running.core.status.configuration
-      const barred = members.filter((peer) => running.orders.standing(peer).isQuarantined)
+      const barred = members.filter((peer) => running.orders.adminState(peer).isQuarantined)
       world.observe({ type: 'mesh-seen', node, members, voters, barred })
     }
   }
 
-  private isRight({ book }: Machine): boolean {
-    const members = book?.list() ?? []
+  private isRight({ registry }: Machine): boolean {
+    const members = registry?.list() ?? []
     const { owned } = this.world
-    return members.length === owned.length && owned.every(({ peer }) => book?.isAdmitted(peer))
+    return members.length === owned.length && owned.every(({ peer }) => registry?.isAdmitted(peer))
   }
 
   /** The later of two takeovers wins only if the clocks are right, as they usually are. */
@@ -157,9 +157,9 @@ export class Theft {
 
   /** Types `populi expel`. @returns false when the machine is off, or another command is under way. */
   private give(machine: Machine, subjects: readonly Machine[]): boolean {
-    const { running: node, book, process: clock } = machine
+    const { running: node, registry, process: clock } = machine
     const isBusy = this.world.machines.some(({ process }) => process && process === this.command?.clock)
-    if (node === undefined || book === undefined || clock === undefined || isBusy) return false
+    if (node === undefined || registry === undefined || clock === undefined || isBusy) return false
     const { config } = this.plan
     this.isExpelling = true
     const command = { clock }
@@ -169,7 +169,7 @@ export class Theft {
         if (this.command === command) this.command = undefined
       })
     }
-    const parts = { node, book, clock, scheduler: clock, config, identity: identityOf(machine.name) }
+    const parts = { node, registry, clock, scheduler: clock, config, identity: identityOf(machine.name) }
     void new Expelling(parts).expel({ nodes: subjects.map(({ name }) => name) }).then(end, end)
     return true
   }
@@ -179,7 +179,7 @@ export class Theft {
     if (machine.running === undefined) return
     this.guests += 1
     const name = `crony${this.guests}`
-    machine.book?.add([rosterEntryOf(name)])
+    machine.registry?.add([rosterEntryOf(name)])
     void world.add(name, [...new Set([...machine.known, name])]).then((guest) => {
       world.steal(guest)
       this.setClock(guest)

@@ -1,6 +1,6 @@
 /**
  * One connection between two machines. Each end has its own state, and there is one stream per direction and protocol.
- * A stream keeps its order and loses nothing while the connection lives, but streams may overtake each other.
+ * A stream keeps its order and loses nothing while the connection lasts, but streams may overtake each other.
  */
 import { LIMITS, type PeerId, type Random } from '../../src/base/index.ts'
 import type { PeerEvent } from '../../src/node/index.ts'

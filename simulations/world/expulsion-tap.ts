@@ -1,7 +1,7 @@
 /** Reports what one machine knows about expulsions, what it hears of the machines that were expelled, and that it takes over. */
 import { AuthorityStateMachine, decodeSnapshot } from '../../src/authority/index.ts'
 import type { PeerId } from '../../src/base/index.ts'
-import type { MeshNode, MeshNodeInit, RosterBook } from '../../src/node/index.ts'
+import type { MemberRegistry, MeshNode, MeshNodeInit } from '../../src/node/index.ts'
 import type { Takeover } from '../../src/raft/index.ts'
 import type { ObservedFact } from '../observation.ts'
 import { peerOf } from './foundation.ts'
@@ -18,18 +18,18 @@ export class ExpulsionTap {
   }
 
   /** A process has started. */
-  attach({ orders, core }: MeshNode, book: RosterBook): void {
+  attach({ orders, core }: MeshNode, registry: MemberRegistry): void {
     const takeOver = core.takeOver.bind(core)
     core.takeOver = (takeover) => {
       this.takesOver(takeover, [...this.expelled].filter(orders.isOut))
       takeOver(takeover)
     }
     this.known = ''
-    this.look(orders, book)
-    const expel = book.expel.bind(book)
-    book.expel = (out) => {
+    this.poll(orders, registry)
+    const expel = registry.expel.bind(registry)
+    registry.expel = (out) => {
       expel(out)
-      this.look(orders, book)
+      this.poll(orders, registry)
     }
   }
 
@@ -55,14 +55,14 @@ export class ExpulsionTap {
     this.observe({ type: 'took-over', node: this.node, index, expelled, leases })
   }
 
-  private look(orders: MeshNode['orders'], book: RosterBook): void {
+  private poll(orders: MeshNode['orders'], registry: MemberRegistry): void {
     const all = orders.expulsions()
     const expulsions = all.map(({ issuer, subject }) => [issuer, subject] as const)
     const known = expulsions.join()
     if (known === this.known) return
     this.known = known
     this.expelled = new Set(all.map(({ subject }) => subject))
-    const kept = [...this.expelled].filter((peer) => book.isAdmitted(peer))
+    const kept = [...this.expelled].filter((peer) => registry.isAdmitted(peer))
     this.observe({ type: 'expulsions-known', node: this.node, expulsions, kept })
   }
 }

@@ -6,10 +6,10 @@
 import { type Clock, type NodeId, type PeerId, silentLogger, type TaskId } from '../../src/base/index.ts'
 import {
   endedHere,
+  type HandOverRecord,
   HandOvers,
   isUnanswered,
   Keeper,
-  type Note,
 } from '../../src/features/keepers/node/index.ts'
 import type { RunRequest, TaskView } from '../../src/node/control/index.ts'
 import { type MeshNode, type Scheduler, taskView } from '../../src/node/index.ts'
@@ -39,7 +39,7 @@ export class Keeping {
     const shared = { rpc, meta, clock, scheduler, submit, logger: silentLogger }
     this.keeper = new Keeper({
       ...{ ...shared, submitter, self: init.name as NodeId },
-      obstacle: () => (init.lends() ? undefined : 'it does not lend itself'),
+      blocker: () => (init.lends() ? undefined : 'it does not lend itself'),
       remembered: (id) => this.history.get(id),
     })
     this.handOvers = new HandOvers({
@@ -57,8 +57,8 @@ export class Keeping {
     })
   }
 
-  /** The note that `populi submit` writes. */
-  noteFor(taskId: TaskId, request: RunRequest, keeper: PeerId): Note {
+  /** The record that `populi submit` writes. */
+  noticeFor(taskId: TaskId, request: RunRequest, keeper: PeerId): HandOverRecord {
     const { node, clock, name } = this.init
     const now = clock.wall()
     return {
@@ -82,10 +82,10 @@ export class Keeping {
   /** `populi cancel`. @returns false if the task is in a journal already, and has to be cancelled there. */
   async withdraw(id: TaskId): Promise<boolean> {
     if (this.init.node.submitter.get(id) !== undefined) return false
-    const note = await this.handOvers.change(id, (now) =>
+    const entry = await this.handOvers.change(id, (now) =>
       now.state === 'offered' ? { ...now, state: 'withdrawn' } : now,
     )
-    return note !== undefined && isUnanswered(note)
+    return entry !== undefined && isUnanswered(entry)
   }
 
   /** `populi cancel --force`, after a withdrawal that the keeper has not answered. */

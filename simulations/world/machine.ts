@@ -17,10 +17,10 @@ import { create as createSchedules } from '../../src/features/schedules/node/ind
 import type { NodeConfig } from '../../src/node/config/index.ts'
 import {
   HookSet,
+  type MemberRegistry,
   MeshNode,
   type MeshNodeInit,
   type PeerEvent,
-  type RosterBook,
 } from '../../src/node/index.ts'
 import type { RaftOptions } from '../../src/raft/index.ts'
 import type { JournalWrite } from '../../src/task/index.ts'
@@ -29,12 +29,12 @@ import type { Endpoint } from './connection.ts'
 import type { EventQueue } from './event-queue.ts'
 import { ExpulsionTap } from './expulsion-tap.ts'
 import { identityOf, ORDER_KEYS, peerOf } from './foundation.ts'
+import { watchNotices } from './hand-over-tap.ts'
 import type { HardwareClock } from './hardware-clock.ts'
+import { type Incarnation, newGeneration, taskIds } from './incarnation.ts'
 import { Keeping } from './keeping.ts'
-import { type Life, newLife, taskIds } from './life.ts'
 import type { MemoryDisk } from './memory-disk.ts'
 import type { Network } from './network.ts'
-import { watchNotes } from './note-tap.ts'
 import { SavedRoster } from './saved-roster.ts'
 import type { Damage, VirtualDisk } from './virtual-disk.ts'
 import type { VirtualGuardian } from './virtual-guardian.ts'
@@ -51,7 +51,7 @@ const RESTART_AFTER_MS = { min: 300, max: 2000 } as const
 /** Interval at which a new process checks whether the previous guardian has ended. */
 const GUARDIAN_WAIT_MS = 20
 /** Time for an orderly stop of a node, in addition to the grace time of its commands. */
-const STOP_PATIENCE_MS = 3000
+const STOP_TIMEOUT_MS = 3000
 
 export interface MachineInit {
   readonly name: string
@@ -74,7 +74,7 @@ export interface MachineInit {
 }
 
 /** Process numbers of a copied machine start here, so that they differ from those of the original. */
-const LIVES_OF_DOUBLES = 1000
+const GENERATIONS_OF_DOUBLES = 1000
 
 export class Machine implements Endpoint {
   readonly name: string
@@ -87,7 +87,7 @@ export class Machine implements Endpoint {
   private readonly expulsions: ExpulsionTap
   private lives = 0
   private ops = 0
-  private current: Life | undefined
+  private current: Incarnation | undefined
   private lastGuardian: VirtualGuardian | undefined
   /** Whether to start the node again when the stopping process has ended. */
   private isWanted = false
@@ -118,7 +118,7 @@ export class Machine implements Endpoint {
     this.random = init.random
     this.roster = new SavedRoster(init.knows)
     this.expulsions = new ExpulsionTap(this.peer, init.observe)
-    if (init.isDouble) this.lives = LIVES_OF_DOUBLES
+    if (init.isDouble) this.lives = GENERATIONS_OF_DOUBLES
   }
 
   get life(): number {
@@ -138,11 +138,11 @@ export class Machine implements Endpoint {
     return this.isDamaged || this.isInRepair || (this.current?.stores?.rejoin.isPending ?? this.wasRejoining)
   }
 
-  get schedules(): Life['schedules'] {
+  get schedules(): Incarnation['schedules'] {
     return this.running && this.current?.schedules
   }
 
-  get keeping(): Life['keeping'] {
+  get keeping(): Incarnation['keeping'] {
     return this.running && this.current?.keeping
   }
 
@@ -191,8 +191,8 @@ export class Machine implements Endpoint {
   }
 
   /** The roster of the current process. */
-  get book(): RosterBook | undefined {
-    return this.current?.book
+  get registry(): MemberRegistry | undefined {
+    return this.current?.registry
   }
 
   take(work: () => void): void {
@@ -220,7 +220,7 @@ export class Machine implements Endpoint {
     if (this.current?.isStopping) this.isWanted = true
     if (this.current !== undefined || this.isInRepair) return
     this.isWanted = false
-    if (this.lastGuardian?.isQuiet === false) {
+    if (this.lastGuardian?.isTerminated === false) {
       this.init.queue.after(GUARDIAN_WAIT_MS, () => this.start())
       return
     }
@@ -267,11 +267,9 @@ export class Machine implements Endpoint {
     life.isServing = false
     life.isStopping = true
     const { stopGraceMs } = this.init.config
-    const patience = new Promise<void>((resolve) =>
-      life.process.after(stopGraceMs + STOP_PATIENCE_MS, resolve),
-    )
+    const timeout = new Promise<void>((resolve) => life.process.after(stopGraceMs + STOP_TIMEOUT_MS, resolve))
     void node
-      .stop(patience)
+      .stop(timeout)
       .then(() => life.stores?.close())
       .then(
         () => this.ended(life, 'stop', false),
@@ -299,9 +297,9 @@ export class Machine implements Endpoint {
     return this.init.network.endpoint(this.peer) === this
   }
 
-  private begin(): Life {
+  private begin(): Incarnation {
     this.lives += 1
-    const life = newLife({
+    const life = newGeneration({
       ...this.init,
       peer: this.peer,
       number: this.lives,
@@ -320,7 +318,7 @@ export class Machine implements Endpoint {
     if (kept.length > ECHOES_MAX) kept.shift()
   }
 
-  private async boot(life: Life): Promise<void> {
+  private async boot(life: Incarnation): Promise<void> {
     const { config, raftOptions, network } = this.init
     const { process, transport, tap, taskTap, guardian } = life
     const opened = await this.disk.open()
@@ -332,7 +330,7 @@ export class Machine implements Endpoint {
     this.disk.isSound()
     tap.began(life.number, savedLog, savedState)
     const stores = { ...tap.stores(opened), ...taskTap.stores(opened) }
-    const book = this.roster.open(this.peer, () => network.cameUp(this.peer))
+    const registry = this.roster.open(this.peer, () => network.cameUp(this.peer))
     const init: MeshNodeInit = {
       hooks: new HookSet(),
       identity: identityOf(this.name),
@@ -351,10 +349,10 @@ export class Machine implements Endpoint {
       events: { record: (event) => this.expulsions.recorded(event) },
       life: life.number,
       // The next process of this machine has a higher number in any case.
-      keepLife: () => Promise.resolve(),
+      keepGeneration: () => Promise.resolve(),
       recordSigner: RECORD_SIGNER,
       orderKeys: ORDER_KEYS,
-      book,
+      registry,
       ownRecord: (runningTasks) => ({
         ...{ id: this.name, capabilities: {}, version: '0' },
         last_seen_unix_ms: process.wall(),
@@ -374,13 +372,13 @@ export class Machine implements Endpoint {
     life.schedules = schedules.service
     life.keeping = new Keeping({
       ...{ name: this.name, node, clock: process, scheduler: process, lends: () => this.isKeeper },
-      meta: watchNotes(this.peer, stores.meta, (fact) => !process.isOver && this.init.observe(fact)),
+      meta: watchNotices(this.peer, stores.meta, (fact) => !process.isOver && this.init.observe(fact)),
     })
     life.stores = stores
     life.node = node
-    life.book = book
+    life.registry = registry
     tap.attach(node)
-    this.expulsions.attach(node, book)
+    this.expulsions.attach(node, registry)
     if (this.hasItsIdentity) network.cameUp(this.peer)
     await node.start()
     if (process.isOver || life.isStopping) return
@@ -389,7 +387,7 @@ export class Machine implements Endpoint {
   }
 
   /** The node cannot continue, which is correct only if its store failed because of the disk. */
-  private gaveUp(life: Life, thrown: unknown): void {
+  private gaveUp(life: Incarnation, thrown: unknown): void {
     if (this.current !== life) return
     const code = thrown instanceof CodedError ? thrown.code : 'internal'
     const reason = thrown instanceof Error ? thrown.message : String(thrown)
@@ -422,7 +420,7 @@ export class Machine implements Endpoint {
     })
   }
 
-  private ended(life: Life, how: 'crash' | 'stop' | 'failed', powerIsGone: boolean): void {
+  private ended(life: Incarnation, how: 'crash' | 'stop' | 'failed', powerIsGone: boolean): void {
     if (this.current !== life) return
     if (life.node !== undefined) this.init.observe({ type: 'life-ended', node: this.peer, how })
     life.tap.end()

@@ -12,7 +12,7 @@
 import { assert, CodedError, present } from '../../src/base/index.ts'
 import {
   corrupt,
-  DiskRoom,
+  DiskBudget,
   type DiskSpace,
   type Engine,
   type HighWaterMark,
@@ -302,12 +302,12 @@ export async function openMemoryStores(
   disk = new MemoryDisk(),
   options: OpenOptions = { create: true },
 ): Promise<NodeStores> {
-  const room = new DiskRoom({ path: disk.path, look: async () => disk.space })
+  const space = new DiskBudget({ path: disk.path, measure: async () => disk.space })
   const { submitter, worker } = disk.outputs
   const { stores } = await openOn(disk.open(), options)
   try {
     const files = { submitter: submitter.open(), worker: worker.open() }
-    return withOutputs(stores, await openLogs(files, room, options.onTrouble))
+    return withOutputs(stores, await openLogs(files, space, options.onProblem))
   } catch (thrown) {
     await stores.close()
     throw thrown

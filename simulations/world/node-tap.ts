@@ -190,13 +190,13 @@ export class NodeTap {
     }
     machine.apply = (index, term, data) => {
       const result = applyOne(index, term, data)
-      this.noteApplied(machine, index)
-      for (const event of result.events) this.noteEvent(index, event)
+      this.recordApplied(machine, index)
+      for (const event of result.events) this.recordEvent(index, event)
       return result
     }
     machine.skip = (index) => {
       skip(index)
-      this.noteApplied(machine, index)
+      this.recordApplied(machine, index)
     }
     authority.propose = (requester, request, command) => {
       const before = mesh.core.status.lastIndex
@@ -348,7 +348,7 @@ export class NodeTap {
     if (hardState?.vote === this.node) this.votesForItself(hardState.term)
   }
 
-  private noteApplied(machine: AuthorityStateMachine, index: number): void {
+  private recordApplied(machine: AuthorityStateMachine, index: number): void {
     const first = present(this.applying[0], 'the entries that are applied')
     const entry = present(this.applying[index - first.index], 'the entry that is applied')
     const fact = { type: 'entry-applied', node: this.node, entry: entryFact(entry) } as const
@@ -358,7 +358,7 @@ export class NodeTap {
     this.tell(isCompared ? { ...fact, stateDigest: stateDigest(decodeSnapshot(machine.snapshot())) } : fact)
   }
 
-  private noteEvent(index: number, event: AuthorityEvent): void {
+  private recordEvent(index: number, event: AuthorityEvent): void {
     const at = { node: this.node, index: logIndex(index) }
     switch (event.type) {
       case 'lease-granted': {

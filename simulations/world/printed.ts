@@ -9,8 +9,8 @@ import { digestOf } from './facts.ts'
 export const LINE_BYTES = 16
 const MARK_CHARS = 8
 const LINE = /^([0-9a-f]{8})(\d{7})\n$/
-/** Length of the longest note that a submitter inserts into the output. */
-const NOTE_BYTES_MAX = 1024
+/** Length of the longest notice that a submitter inserts into the output. */
+const NOTICE_BYTES_MAX = 1024
 
 /** The mark of a command, derived from the execution that it belongs to. */
 export const markOf = (execution: string): string => digestOf(Buffer.from(execution)).slice(0, MARK_CHARS)
@@ -20,8 +20,8 @@ export function printed(mark: string, firstLine: number, lines: number): Uint8Ar
   return Buffer.from(text.join(''))
 }
 
-/** A note that a submitter inserts into the output: that the task begins again, or that output is missing. */
-const NOTE = /^\n\[populi: [^\n]*\]\n/
+/** A notice that a submitter inserts into the output: that the task begins again, or that output is missing. */
+const MARKER = /^\n\[populi: [^\n]*\]\n/
 
 /** Mark for output that is missing before the next piece. */
 export const GAP_MARK = 'gap'
@@ -55,9 +55,9 @@ export function readPrinted(bytes: Uint8Array): readonly Printed[] {
   const pieces: Printed[] = []
   const text = Buffer.from(bytes).toString('latin1')
   for (let at = 0; at < text.length; ) {
-    const note = text[at] === '\n' ? NOTE.exec(text.slice(at, at + NOTE_BYTES_MAX)) : null
-    if (note !== null) {
-      at += note[0].length
+    const entry = text[at] === '\n' ? MARKER.exec(text.slice(at, at + NOTICE_BYTES_MAX)) : null
+    if (entry !== null) {
+      at += entry[0].length
       continue
     }
     const [, mark = '?', number = 0] = LINE.exec(text.slice(at, at + LINE_BYTES)) ?? []

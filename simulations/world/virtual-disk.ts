@@ -26,7 +26,7 @@ const SPIKE_TIMES = 30
 /** Longer delays are simulated as a stalled disk. */
 const WRITE_MS_MAX = 3000
 /** Interval at which a stalled write checks whether the stall is over. */
-const STALL_LOOK_MS = 100
+const STALL_POLL_MS = 100
 /**
  * Largest part that is kept of a write of output that a crash interrupts. Tasks in a simulation print about this much.
  */
@@ -225,7 +225,7 @@ export class VirtualDisk {
       const finish = (): void => {
         if (this.crashes !== crashes) return
         const stallMs = this.stalledUntilMs - this.queue.nowMs
-        if (stallMs > 0) this.queue.after(Math.min(stallMs, STALL_LOOK_MS), finish)
+        if (stallMs > 0) this.queue.after(Math.min(stallMs, STALL_POLL_MS), finish)
         else this.tellProcess(resolve)
       }
       this.queue.after(this.writeMs(), finish)
@@ -237,7 +237,7 @@ export class VirtualDisk {
       const finish = (): void => {
         if (this.finish !== finish) return
         const stallMs = this.stalledUntilMs - this.queue.nowMs
-        if (stallMs > 0) return void this.queue.after(Math.min(stallMs, STALL_LOOK_MS), finish)
+        if (stallMs > 0) return void this.queue.after(Math.min(stallMs, STALL_POLL_MS), finish)
         this.finish = undefined
         this.batches += 1
         this.tellProcess(resolve)

@@ -1,6 +1,6 @@
 /**
  * The guardian of one machine, with its commands. It is a process of its own: it goes on when the node stands still,
- * and notices the death of the node by the closed pipe. It reads the machine's clock at each look, as the real one
+ * and notices the death of the node by the closed pipe. It reads the machine's clock at each poll, as the real one
  * does.
  *
  * A command is `work MS obeys|ignores [EXIT LINES]`. It runs for MS of real time, ends at TERM or waits for KILL,
@@ -8,7 +8,7 @@
  * prints one line at its start and does not wait.
  *
  * A suspended machine executes nothing, so its executions are reported as ended when it falls asleep. After it wakes
- * up, they are reported again from the guardian's first look on, if their deadline has not passed. No program can stop
+ * up, they are reported again from the guardian's first poll on, if their deadline has not passed. No program can stop
  * another at the moment of waking, so fencing has to protect during that interval (docs/internals/simulations.md, "What it cannot
  * see").
  */
@@ -27,7 +27,7 @@ import { LINE_BYTES, markOf, printed } from './printed.ts'
 import type { VirtualProcess } from './virtual-process.ts'
 
 /** Interval at which deadlines are checked, as in `src/exec/guarded-execution.ts`. */
-const LOOK_MS = 50
+const POLL_MS = 50
 /** Time until the end of the node is noticed on the pipe, and until a process ends after a signal. */
 const NOTICED_AFTER_MS_MAX = 20
 const DYING_MS_MAX = 30
@@ -69,14 +69,14 @@ interface Guarded {
 export class VirtualGuardian {
   private readonly init: GuardianInit
   private readonly running = new Set<Guarded>()
-  private cancelLooks: StopTimer | undefined
+  private cancelPolls: StopTimer | undefined
   private segments = 0
 
   constructor(init: GuardianInit) {
     this.init = init
   }
 
-  get isQuiet(): boolean {
+  get isTerminated(): boolean {
     return this.running.size === 0
   }
 
@@ -161,7 +161,7 @@ export class VirtualGuardian {
       ...(schedule && { due: { schedule, time } }),
     })
     this.count(guarded)
-    this.cancelLooks ??= process.every(LOOK_MS, () => this.look())
+    this.cancelPolls ??= process.every(POLL_MS, () => this.poll())
     return guarded
   }
 
@@ -208,7 +208,7 @@ export class VirtualGuardian {
     process.after(pauseMs, next)
   }
 
-  private look(): void {
+  private poll(): void {
     const now = this.init.process.now()
     for (const guarded of [...this.running]) {
       if (now >= guarded.deadline.killAt) this.kill(guarded, 'deadline')
@@ -220,7 +220,7 @@ export class VirtualGuardian {
   private order(guarded: Guarded): void {
     this.term(guarded, 'killed-on-order')
     // In production the grace time is a fixed part of the lease. Here it is short, which is the harder case.
-    this.init.process.after(LOOK_MS, () => this.kill(guarded, 'killed-on-order'))
+    this.init.process.after(POLL_MS, () => this.kill(guarded, 'killed-on-order'))
   }
 
   private term(guarded: Guarded, cause: ExecutionEnd['cause']): void {
@@ -266,8 +266,8 @@ export class VirtualGuardian {
   }
 
   private stopLooking(): void {
-    this.cancelLooks?.()
-    this.cancelLooks = undefined
+    this.cancelPolls?.()
+    this.cancelPolls = undefined
   }
 
   private count(guarded: Guarded): void {

@@ -6,7 +6,7 @@ import type { Tables } from './tables.ts'
 
 /**
  * Why a lease is no longer live.
- * - `released`: by its holder, which is quiet, or by its grantor, which knows that nothing was begun.
+ * - `released`: by its holder, which is terminated, or by its grantor, which knows that nothing was begun.
  * - `expired`: its span has passed at the authority.
  * - `forced`: revoked while its holder may still execute. Single ownership was waived; `lease.revocation` names the
  *   node that asked for it.

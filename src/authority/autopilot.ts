@@ -8,7 +8,7 @@
  *
  * | observation                                         | action                                                   |
  * | --------------------------------------------------- | -------------------------------------------------------- |
- * | room for two more voters                            | the two best learners are promoted together              |
+ * | space for two more voters                            | the two best learners are promoted together              |
  * | a voter is unreachable for `deadVoterDelayMs`       | the best learner takes its place in one joint change     |
  * | the same, but there is no such learner              | none: the voter keeps its vote until `shrinkDelayMs`     |
  * | unreachable for `shrinkDelayMs`, the rest healthy   | the group shrinks to the next odd number                 |
@@ -159,7 +159,7 @@ class Planner {
     )
   }
 
-  /** All other connected machines, and all present members, as far as there is room. */
+  /** All other connected machines, and all present members, as far as there is space. */
   private wantedLearners(voters: readonly Member[]): readonly PeerId[] {
     const rank = (member: Member): number => {
       const isMember = member.isLearner || member.isVoter

@@ -3,7 +3,7 @@
  * those of the older server, with one difference: any node that is not public may handle a message without a privacy
  * class (ADR 0023).
  */
-import type { LegacyNode, Letter } from './legacy-rows.ts'
+import type { LegacyNode, MailMessage } from './legacy-rows.ts'
 
 type Fields = LegacyNode['record']
 
@@ -22,21 +22,21 @@ const NOT_FOR_PUBLIC: ReadonlySet<string | undefined> = new Set([
  * @param claimer the record of the node.
  * @param owner the owner of the node that signed the message, if known.
  */
-export function mayHandle(letter: Letter, claimer: Fields, owner: string | undefined): boolean {
+export function mayHandle(message: MailMessage, claimer: Fields, owner: string | undefined): boolean {
   const visibility = word(claimer['visibility']) ?? 'private'
-  const privacyClass = word(letter.privacyClass)
+  const privacyClass = word(message.privacyClass)
   if (visibility === 'public' && NOT_FOR_PUBLIC.has(privacyClass)) return false
   if (privacyClass === 'trusted_only') return word(claimer['trust_tier']) !== 'new'
   if (privacyClass !== 'public') return true
   if (visibility === 'private') return false
   const policy = claimer['donation_policy']
-  return !isFields(policy) || isDonatedTo(letter, policy, owner)
+  return !isFields(policy) || isDonatedTo(message, policy, owner)
 }
 
-function isDonatedTo(letter: Letter, policy: Fields, owner: string | undefined): boolean {
+function isDonatedTo(message: MailMessage, policy: Fields, owner: string | undefined): boolean {
   if (policy['public_mesh_opt_in'] === false) return false
-  if (letter.priority < Number(policy['min_priority'] ?? 0)) return false
-  const { taskKind } = letter
+  if (message.priority < Number(policy['min_priority'] ?? 0)) return false
+  const { taskKind } = message
   if (taskKind !== undefined && !list(policy['slots']).some((slot) => isSlotFor(slot, taskKind))) return false
   if (owner !== undefined && list(policy['denied_users']).includes(owner)) return false
   const allowed = policy['allowed_users']

@@ -31,7 +31,7 @@ const grantLease = z.object({ type: z.literal('lease.grant'), scopeKey, holder: 
 const renewLease = z.object({ type: z.literal('lease.renew'), leaseId, ttlMs: ttlMs.optional() })
 
 /**
- * Sent by the holder when it is quiet. The grantor may also release the lease before the first renewal, if it knows
+ * Sent by the holder when it is terminated. The grantor may also release the lease before the first renewal, if it knows
  * that the holder was never told of the lease or has refused it.
  */
 const releaseLease = z.object({ type: z.literal('lease.release'), leaseId })

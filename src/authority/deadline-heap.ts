@@ -37,7 +37,7 @@ export class DeadlineHeap<Item extends Deadline> {
   /** The items that are due at `now`, at most `countMax`, in no particular order. They stay in the heap. */
   due(now: BootMs, countMax: number): readonly Item[] {
     const due: Item[] = []
-    // No child in the heap is earlier than its parent, so the search need not look below an item that is not due.
+    // No child in the heap is earlier than its parent, so the search need not go below an item that is not due.
     const search = [0]
     for (let place = search.pop(); place !== undefined && due.length < countMax; place = search.pop()) {
       const item = this.items[place]

@@ -4,17 +4,17 @@
  *
  * `s` is a time of the holder's own clock at which the authority cannot have applied the successful request yet: the
  * time at which the holder *sent* it, or, if another node requested the lease, the time at which the holder told that
- * node its clock (ADR 0017). The holder must be quiet by `s + T·(1−ρ)`. The end of the span is planned backwards, so
+ * node its clock (ADR 0017). The holder must be terminated by `s + T·(1−ρ)`. The end of the span is planned backwards, so
  * that the work has time to stop:
  *
- *     s ─── renew at T/3 ─── 2T/3 ─── … ── termAt ── grace ── killAt ── proof ── quietBy
+ *     s ─── renew at T/3 ─── 2T/3 ─── … ── termAt ── grace ── killAt ── proof ── terminatedBy
  *
  * Every successful renewal moves the whole plan. A refused renewal ends the lease at once, and so does a revocation.
  * The end is final: an answer that arrives later, because the machine was suspended or the network was slow, does not
  * revive a lease whose work is being stopped.
  *
  * The boot clock also counts the time during which the machine was suspended; the work was suspended with it and
- * executed nothing. Between waking up and the first look at the clock, the work may continue for a moment. Anything
+ * executed nothing. Between waking up and the first reading of the clock, the work may continue for a moment. Anything
  * that it writes elsewhere in this moment is fenced by its token, which is older than that of the next holder.
  */
 import { type BootMs, bootMs, type LeaseId } from '../base/index.ts'
@@ -31,7 +31,7 @@ interface LeasePlan {
   readonly renewAt: BootMs
   readonly termAt: BootMs
   readonly killAt: BootMs
-  readonly quietBy: BootMs
+  readonly terminatedBy: BootMs
 }
 
 /** The part of the TTL after which the holder renews. There is time for more tries before the end. */
@@ -48,18 +48,18 @@ const TERM_PART_MIN = 1 / 2
  * The plan for a lease that counts from `from`, a time before its last successful request was applied.
  *
  * The holder chooses the grace and the grantor the TTL, so the grace may be longer than the TTL. In this case the grace
- * is shortened: TERM comes no earlier than half of the TTL, and KILL never later than `quietBy − proofMs`.
+ * is shortened: TERM comes no earlier than half of the TTL, and KILL never later than `terminatedBy − proofMs`.
  */
 export function planLease(from: BootMs, ttlMs: number, driftRatio: number, budget: StopBudget): LeasePlan {
-  const quietBy = from + ttlMs * (1 - driftRatio)
-  const killAt = quietBy - budget.proofMs
+  const terminatedBy = from + ttlMs * (1 - driftRatio)
+  const killAt = terminatedBy - budget.proofMs
   const renewAt = from + ttlMs * RENEW_PART
   const termAt = Math.min(Math.max(killAt - budget.graceMs, from + ttlMs * TERM_PART_MIN), killAt)
   return {
     renewAt: bootMs(renewAt),
     termAt: bootMs(termAt),
     killAt: bootMs(killAt),
-    quietBy: bootMs(quietBy),
+    terminatedBy: bootMs(terminatedBy),
   }
 }
 
@@ -114,7 +114,7 @@ export class HeldLease {
   renewed(sentAt: BootMs, ttlMs: number): void {
     if (this.end !== undefined) return
     const plan = planLease(sentAt, ttlMs, this.driftRatio, this.budget)
-    if (plan.quietBy <= this.current.quietBy) return
+    if (plan.terminatedBy <= this.current.terminatedBy) return
     this.currentTtlMs = ttlMs
     this.current = plan
     this.nextAttemptAt = plan.renewAt
@@ -127,18 +127,18 @@ export class HeldLease {
 
   /**
    * The lease was revoked. The work stops now, with its usual grace as far as the span allows. The holder releases the
-   * lease as soon as it is quiet, so that the key need not cool for the rest of the span.
+   * lease as soon as it is terminated, so that the key need not cool for the rest of the span.
    */
   revoked(now: BootMs): void {
     if (this.end !== undefined) return
     this.end = 'revoked'
-    const { termAt, killAt, quietBy } = this.current
+    const { termAt, killAt, terminatedBy } = this.current
     const killBy = Math.min(killAt, now + this.budget.graceMs)
     this.current = {
       renewAt: this.current.renewAt,
       termAt: bootMs(Math.min(termAt, now)),
       killAt: bootMs(killBy),
-      quietBy: bootMs(Math.min(quietBy, killBy + this.budget.proofMs)),
+      terminatedBy: bootMs(Math.min(terminatedBy, killBy + this.budget.proofMs)),
     }
   }
 

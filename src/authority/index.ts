@@ -25,7 +25,7 @@ export { HeldLease, planLease, RETRY_PART, type StopBudget } from './held-lease.
 export { isFarOff, majorityDistanceMs, nearerVoter } from './leader-place.ts'
 export { expirySpanMs, LeaseExpiry } from './lease-expiry.ts'
 export { legacyPeer, sinceOf } from './legacy-peer.ts'
-export type { LegacyNode, Letter } from './legacy-rows.ts'
+export type { LegacyNode, MailMessage } from './legacy-rows.ts'
 export { LOG_FEATURES, type LogFeatures, neededByEntry } from './log-features.ts'
 export { PeerHealth } from './peer-health.ts'
 export type { Lease } from './rows.ts'

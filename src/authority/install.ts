@@ -21,7 +21,7 @@ export function differences(
     ...legacyChanges(before, after),
     ...[...after.leases.values()]
       .sort(byId)
-      .flatMap((lease) => news(before.leases.get(lease.leaseId), lease)),
+      .flatMap((lease) => leaseEvents(before.leases.get(lease.leaseId), lease)),
     { type: 'state-installed', appliedIndex },
   ]
 }
@@ -40,7 +40,7 @@ function ends(before: Tables, after: Tables): AuthorityEvent[] {
     .map((lease) => ({ type: 'lease-ended', lease, how: 'unseen' }))
 }
 
-function news(known: Lease | undefined, lease: Lease): AuthorityEvent[] {
+function leaseEvents(known: Lease | undefined, lease: Lease): AuthorityEvent[] {
   const isRevoked = lease.revocation !== undefined && known?.revocation === undefined
   const began: AuthorityEvent[] = known === undefined ? [{ type: 'lease-granted', lease }] : []
   const renewed: AuthorityEvent[] =

@@ -1,5 +1,5 @@
 /**
- * The leader's half of the timing argument: a lease may be expired only when its holder is certainly quiet.
+ * The leader's half of the timing argument: a lease may be expired only when its holder is certainly terminated.
  *
  * The holder counts `T·(1−ρ)` from when it *sent* its request. The leader counts `T·(1+ρ)` from when it *applied* the
  * request, which is later in real time, whatever the network does. Let the rate of each clock be within ρ of real time.

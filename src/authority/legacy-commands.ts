@@ -12,7 +12,7 @@ const claimer = text(LIMITS.legacyNodeIdBytesMax)
 const word = anyText(LIMITS.mailFieldBytesMax)
 
 /**
- * This room treats the record as plain data, except for the fields that `legacy-node-commands.ts` and `claim-policy.ts`
+ * This module treats the record as plain data, except for the fields that `legacy-node-commands.ts` and `claim-policy.ts`
  * name.
  */
 const record = z.custom<Readonly<Record<string, unknown>>>(

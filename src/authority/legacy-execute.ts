@@ -5,7 +5,7 @@ import type { CommandOf } from './commands.ts'
 import { grantToClient, releaseByClient, renewByClient } from './exec-lease-commands.ts'
 import type { LEGACY_COMMANDS } from './legacy-commands.ts'
 import { degradeLegacyNode, hearLegacyNode, joinLegacyNode, leaveLegacyNode } from './legacy-node-commands.ts'
-import { acknowledgeLetter, claimLetter, deliverLetter, renewClaim } from './mail-commands.ts'
+import { acknowledgeMessage, claimMessage, deliverMessage, renewClaim } from './mail-commands.ts'
 import { useOnce } from './once-command.ts'
 
 type LegacyCommand = CommandOf<(typeof LEGACY_COMMANDS)[number]['_output']['type']>
@@ -22,13 +22,13 @@ export function executeLegacy(context: ApplyContext, command: LegacyCommand): An
     case 'legacy.degrade':
       return degradeLegacyNode(context, command)
     case 'mail.deliver':
-      return deliverLetter(context, command)
+      return deliverMessage(context, command)
     case 'mail.claim':
-      return claimLetter(context, command)
+      return claimMessage(context, command)
     case 'mail.renew':
       return renewClaim(context, command)
     case 'mail.acknowledge':
-      return acknowledgeLetter(context, command)
+      return acknowledgeMessage(context, command)
     case 'exec.grant':
       return grantToClient(context, command)
     case 'exec.renew':

@@ -67,7 +67,7 @@ function addNode(
 ): Answer {
   const { tables, index, proposal } = context
   const max = LIMITS.legacyNodesMax
-  if (tables.legacy.nodes.size >= max && !makeRoom(context))
+  if (tables.legacy.nodes.size >= max && !makeSpace(context))
     return refused('limit.exceeded', { what: 'number of legacy nodes', got: max + 1, max })
   const node: LegacyNode = {
     nodeId,
@@ -85,8 +85,8 @@ function keep({ tables, index, proposal }: ApplyContext, known: LegacyNode, reco
   return accepted(index)
 }
 
-/** Makes room by removing the node that was silent for longest, if that was long enough. */
-function makeRoom(context: ApplyContext): boolean {
+/** Makes space by removing the node that was silent for longest, if that was long enough. */
+function makeSpace(context: ApplyContext): boolean {
   const [first, ...others] = context.tables.legacy.nodes.values()
   if (first === undefined) return true
   const longest = others.reduce(

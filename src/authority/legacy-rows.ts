@@ -48,7 +48,7 @@ export const legacyNodeFormat: RowFormat<LegacyNode> = {
 }
 
 /** A message that is not acknowledged. */
-export interface Letter {
+export interface MailMessage {
   readonly id: number
   readonly receiver: string
   readonly priority: number
@@ -61,7 +61,7 @@ export interface Letter {
 }
 
 /** The remains of an acknowledged message, so that a second acknowledgement is accepted too. */
-export interface HandledLetter {
+export interface HandledMessage {
   readonly id: number
   readonly receiver: string
   readonly content?: undefined
@@ -72,7 +72,7 @@ const word = z
   .nullable()
   .transform((value) => value ?? undefined)
 
-const packedLetter = z.union([
+const packedMessage = z.union([
   z
     .tuple([VERSION, positive, z.string(), count, unixMs, word, word, word, word, bytesSchema])
     .transform(
@@ -102,12 +102,12 @@ const packedLetter = z.union([
   z.tuple([VERSION, positive, z.string()]).transform(([, id, receiver]) => ({ id, receiver })),
 ])
 
-export const letterFormat: RowFormat<Letter | HandledLetter> = {
-  encode: (row) => encode(row.content === undefined ? [1, row.id, row.receiver] : packLetter(row)),
-  decode: (value) => decode(packedLetter, value, 'record of a message'),
+export const messageFormat: RowFormat<MailMessage | HandledMessage> = {
+  encode: (row) => encode(row.content === undefined ? [1, row.id, row.receiver] : packMessage(row)),
+  decode: (value) => decode(packedMessage, value, 'record of a message'),
 }
 
-const packLetter = (row: Letter): readonly unknown[] => [
+const packMessage = (row: MailMessage): readonly unknown[] => [
   1,
   row.id,
   row.receiver,

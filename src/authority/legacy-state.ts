@@ -5,7 +5,7 @@
 import type { PeerId, UnixMs } from '../base/index.ts'
 import { mayHandle } from './claim-policy.ts'
 import { legacyPeer, sinceOf } from './legacy-peer.ts'
-import { type LegacyNode, type Letter, legacyNodeFormat, usedOnceFormat } from './legacy-rows.ts'
+import { type LegacyNode, legacyNodeFormat, type MailMessage, usedOnceFormat } from './legacy-rows.ts'
 import { Mailbox } from './mailbox.ts'
 import { Table } from './table.ts'
 
@@ -40,10 +40,10 @@ export class LegacyState {
    * The message that the claimer should handle next. The claimer may be a machine of the mesh, which has no record
    * here.
    */
-  nextLetter(receiver: string, claimer: string, now: UnixMs): Letter | undefined {
+  nextMessage(receiver: string, claimer: string, now: UnixMs): MailMessage | undefined {
     const record = this.nodes.get(claimer)?.record ?? NOTHING
-    return this.mailbox.next(receiver, claimer, now, (letter) =>
-      mayHandle(letter, record, this.ownerOf(letter)),
+    return this.mailbox.next(receiver, claimer, now, (message) =>
+      mayHandle(message, record, this.ownerOf(message)),
     )
   }
 
@@ -58,7 +58,7 @@ export class LegacyState {
     this.mailbox.restored()
   }
 
-  private ownerOf({ senderNodeId }: Letter): string | undefined {
+  private ownerOf({ senderNodeId }: MailMessage): string | undefined {
     const sender = senderNodeId === undefined ? undefined : this.nodes.get(senderNodeId)
     const owner = sender?.record['owner_vox_user_id']
     return typeof owner === 'string' ? owner : undefined
@@ -66,7 +66,7 @@ export class LegacyState {
 }
 
 /** The same state for code that may only read. */
-export type LegacyView = Pick<LegacyState, 'nodeOf' | 'nextLetter'> & {
+export type LegacyView = Pick<LegacyState, 'nodeOf' | 'nextMessage'> & {
   readonly nodes: Pick<LegacyState['nodes'], 'get' | 'values'>
   readonly usedOnce: Pick<LegacyState['usedOnce'], 'get'>
   readonly mailbox: Pick<Mailbox, 'open' | 'claimOf' | 'list' | 'waiting'> & {

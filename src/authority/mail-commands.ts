@@ -4,7 +4,7 @@ import { type Answer, accepted, acceptedUntil, refused } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { CommandOf } from './commands.ts'
 
-export function deliverLetter(context: ApplyContext, command: CommandOf<'mail.deliver'>): Answer {
+export function deliverMessage(context: ApplyContext, command: CommandOf<'mail.deliver'>): Answer {
   const { origin } = command
   if (origin === undefined) return deliver(context, command, context.proposal.atUnixMs)
   const { taken } = context.tables.legacy.mailbox
@@ -32,15 +32,15 @@ function deliver(context: ApplyContext, command: CommandOf<'mail.deliver'>, crea
   return accepted(id)
 }
 
-export function claimLetter(context: ApplyContext, command: CommandOf<'mail.claim'>): Answer {
+export function claimMessage(context: ApplyContext, command: CommandOf<'mail.claim'>): Answer {
   const { tables, proposal } = context
   const { receiver, claimer, ttlMs } = command
   if (tables.peerOf(claimer) === undefined) return refused('claimer.unknown', { claimer })
   const now = proposal.atUnixMs
   tables.legacy.mailbox.advanceTime(now)
-  const letter = tables.legacy.nextLetter(receiver, claimer, now)
-  if (letter === undefined) return accepted()
-  return acceptedUntil(letter.id, tables.legacy.mailbox.claim(letter.id, claimer, ttlMs, now))
+  const message = tables.legacy.nextMessage(receiver, claimer, now)
+  if (message === undefined) return accepted()
+  return acceptedUntil(message.id, tables.legacy.mailbox.claim(message.id, claimer, ttlMs, now))
 }
 
 export function renewClaim(context: ApplyContext, command: CommandOf<'mail.renew'>): Answer {
@@ -56,11 +56,11 @@ export function renewClaim(context: ApplyContext, command: CommandOf<'mail.renew
 }
 
 /** A repeated acknowledgement is accepted. */
-export function acknowledgeLetter(context: ApplyContext, command: CommandOf<'mail.acknowledge'>): Answer {
+export function acknowledgeMessage(context: ApplyContext, command: CommandOf<'mail.acknowledge'>): Answer {
   const { mailbox } = context.tables.legacy
   const { receiver, messageId: id } = command
   if (!mailbox.isKnown(receiver, id)) return refused('mail.unknown', { receiver, id })
-  const letter = mailbox.open(id)
-  if (letter !== undefined) mailbox.acknowledge(letter)
+  const message = mailbox.open(id)
+  if (message !== undefined) mailbox.acknowledge(message)
   return accepted(id)
 }

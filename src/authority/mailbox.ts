@@ -15,26 +15,26 @@ import { Inbox } from './inbox.ts'
 import {
   type Claim,
   claimFormat,
-  type HandledLetter,
-  type Letter,
-  letterFormat,
+  type HandledMessage,
   type MailboxMarks,
+  type MailMessage,
   marksFormat,
+  messageFormat,
   takenFormat,
 } from './legacy-rows.ts'
 import { Table } from './table.ts'
 
 const MARKS = 'marks'
 /** The size of a message beyond its content, in memory and in the store. Rounded up. */
-const LETTER_OVERHEAD_BYTES = 512
+const MESSAGE_OVERHEAD_BYTES = 512
 
 export class Mailbox {
-  private readonly letters = new Table<Letter | HandledLetter>('mail', letterFormat)
+  private readonly messages = new Table<MailMessage | HandledMessage>('mail', messageFormat)
   private readonly claims = new Table<Claim>('claim', claimFormat)
   private readonly marksTable = new Table<MailboxMarks>('mailbox', marksFormat)
   /** By the name of a former hub, the highest of its ids that was taken over. */
   readonly taken = new Table<number>('hub', takenFormat)
-  readonly tables = [this.letters, this.claims, this.marksTable, this.taken] as const
+  readonly tables = [this.messages, this.claims, this.marksTable, this.taken] as const
 
   /** Derived: by receiver. */
   private readonly inboxes = new Map<string, Inbox>()
@@ -49,18 +49,18 @@ export class Mailbox {
 
   /** The id of the oldest row. */
   private get firstId(): number {
-    return this.marks.nextId - this.letters.size
+    return this.marks.nextId - this.messages.size
   }
 
   /** The message, if it is not acknowledged. */
-  open(id: number): Letter | undefined {
-    const row = this.letters.get(id)
+  open(id: number): MailMessage | undefined {
+    const row = this.messages.get(id)
     return row?.content === undefined ? undefined : row
   }
 
   /** Whether there is such a message, acknowledged or not. */
   isKnown(receiver: string, id: number): boolean {
-    return this.letters.get(id)?.receiver === receiver
+    return this.messages.get(id)?.receiver === receiver
   }
 
   idOf(dedupeKey: string): number | undefined {
@@ -69,37 +69,37 @@ export class Mailbox {
 
   /** The size of all messages that are not acknowledged, with one more of this content. */
   bytesWith(content: Uint8Array): number {
-    return this.bytes + content.length + LETTER_OVERHEAD_BYTES
+    return this.bytes + content.length + MESSAGE_OVERHEAD_BYTES
   }
 
-  add(letter: Omit<Letter, 'id'>): number {
+  add(message: Omit<MailMessage, 'id'>): number {
     const { marks } = this
     const id = marks.nextId
     this.marksTable.put(MARKS, { ...marks, nextId: id + 1 })
-    const row = { ...letter, id }
-    this.letters.put(id, row)
+    const row = { ...message, id }
+    this.messages.put(id, row)
     this.index(row)
     return id
   }
 
-  acknowledge(letter: Letter): void {
-    this.unindex(letter)
-    this.claims.delete(letter.id)
-    this.letters.put(letter.id, { id: letter.id, receiver: letter.receiver })
+  acknowledge(message: MailMessage): void {
+    this.unindex(message)
+    this.claims.delete(message.id)
+    this.messages.put(message.id, { id: message.id, receiver: message.receiver })
   }
 
   /** Drops the oldest rows beyond `rowsMax`. @returns how many of them were not acknowledged. */
   trim(rowsMax: number): number {
     let lost = 0
-    while (this.letters.size > rowsMax) {
+    while (this.messages.size > rowsMax) {
       const id = this.firstId
-      const letter = this.open(id)
-      if (letter !== undefined) {
+      const message = this.open(id)
+      if (message !== undefined) {
         lost += 1
-        this.unindex(letter)
+        this.unindex(message)
         this.claims.delete(id)
       }
-      this.letters.delete(id)
+      this.messages.delete(id)
     }
     return lost
   }
@@ -128,34 +128,39 @@ export class Mailbox {
   /**
    * The next message for `nodeId` among those that it may handle. This includes a message that it has already claimed.
    */
-  next(receiver: string, nodeId: string, now: UnixMs, may: (letter: Letter) => boolean): Letter | undefined {
+  next(
+    receiver: string,
+    nodeId: string,
+    now: UnixMs,
+    may: (message: MailMessage) => boolean,
+  ): MailMessage | undefined {
     for (const id of this.inboxes.get(receiver)?.inOrder() ?? []) {
       const holder = this.claims.get(id) === undefined ? undefined : this.claimOf(id, now)?.nodeId
       if (holder !== undefined && holder !== nodeId) continue
-      const letter = this.open(id)
-      if (letter !== undefined && may(letter)) return letter
+      const message = this.open(id)
+      if (message !== undefined && may(message)) return message
     }
     return undefined
   }
 
   /** The newest first. */
-  list(receiver: string, beforeId: number, countMax: number): readonly Letter[] {
+  list(receiver: string, beforeId: number, countMax: number): readonly MailMessage[] {
     const ids = this.inboxes.get(receiver)?.newest(beforeId, countMax) ?? []
     return ids.flatMap((id) => this.open(id) ?? [])
   }
 
   /** Every message that is neither acknowledged nor claimed. */
-  *waiting(now: UnixMs): Generator<Letter, void> {
-    for (const row of this.letters.values())
+  *waiting(now: UnixMs): Generator<MailMessage, void> {
+    for (const row of this.messages.values())
       if (row.content !== undefined && this.claimOf(row.id, now) === undefined) yield row
   }
 
   /** Called after the tables were filled. @throws CodedError `wire.malformed` when their rows contradict each other. */
   restored(): void {
     const { nextId } = this.marks
-    const rows = [...this.letters.values()].sort((left, right) => left.id - right.id)
+    const rows = [...this.messages.values()].sort((left, right) => left.id - right.id)
     const isWhole = rows.every(
-      (row, at) => row.id === nextId - rows.length + at && this.letters.get(row.id) === row,
+      (row, at) => row.id === nextId - rows.length + at && this.messages.get(row.id) === row,
     )
     if (!isWhole)
       throw new CodedError('wire.malformed', { what: 'mailbox', reason: 'its messages leave a gap' })
@@ -170,19 +175,19 @@ export class Mailbox {
     return timeMs + Math.max(0, wall - wallUnixMs)
   }
 
-  private index({ id, receiver, priority, dedupeKey, content }: Letter): void {
+  private index({ id, receiver, priority, dedupeKey, content }: MailMessage): void {
     const inbox = this.inboxes.get(receiver) ?? new Inbox()
     this.inboxes.set(receiver, inbox)
     inbox.add(id, priority)
     if (dedupeKey !== undefined) this.idOfKey.set(dedupeKey, id)
-    this.bytes += content.length + LETTER_OVERHEAD_BYTES
+    this.bytes += content.length + MESSAGE_OVERHEAD_BYTES
   }
 
-  private unindex({ id, receiver, priority, dedupeKey, content }: Letter): void {
+  private unindex({ id, receiver, priority, dedupeKey, content }: MailMessage): void {
     const inbox = this.inboxes.get(receiver)
     inbox?.remove(id, priority)
     if (inbox?.isEmpty) this.inboxes.delete(receiver)
     if (dedupeKey !== undefined) this.idOfKey.delete(dedupeKey)
-    this.bytes -= content.length + LETTER_OVERHEAD_BYTES
+    this.bytes -= content.length + MESSAGE_OVERHEAD_BYTES
   }
 }

@@ -3,7 +3,7 @@
  *
  * - A due time begins a run only if it is later than every earlier one, and no run is open.
  * - Only the machine that has the open run gets a lease for it.
- * - A run moves or ends only while it has no lease, and has had none since the leader looked.
+ * - A run moves or ends only while it has no lease, and has had none since the leader checked.
  */
 import { LIMITS, type UnixMs, unixMs, unreachable } from '../base/index.ts'
 import { type Answer, accepted, refused } from './answers.ts'
@@ -62,7 +62,7 @@ export function executeSchedule(context: ApplyContext, command: ScheduleCommand)
   }
 }
 
-export function noteTakeover({ schedules }: Tables, takenOverUnixMs: UnixMs): void {
+export function recordTakeover({ schedules }: Tables, takenOverUnixMs: UnixMs): void {
   for (const row of schedules.values()) schedules.put(row.name, { ...row, takenOverUnixMs })
 }
 

@@ -36,7 +36,7 @@ import type { LegacyView } from './legacy-state.ts'
 import { LOG_FEATURES, type LogFeatures, unknownFeatureIn, unknownNameIn } from './log-features.ts'
 import { admitPeer, createInvite, foundScope } from './roster-commands.ts'
 import type { Invite, Lease } from './rows.ts'
-import { executeSchedule, noteTakeover } from './schedule-commands.ts'
+import { executeSchedule, recordTakeover } from './schedule-commands.ts'
 import { isAboutSchedule, type Schedule } from './schedule-rows.ts'
 import { openSession, recallAnswer, rememberAnswer } from './sessions.ts'
 import { encodeSnapshot } from './snapshot.ts'
@@ -160,7 +160,7 @@ export class AuthorityStateMachine {
   /** Changes this state in the same way, outside of any log. It must not be that of a running replica. */
   beginTakeover(index: LogIndex, wait: TakeoverWait | undefined, now: UnixMs): void {
     if (wait !== undefined) beginTakeoverWait(this.tables, index, wait)
-    noteTakeover(this.tables, now)
+    recordTakeover(this.tables, now)
   }
 
   /** Present while the leader that took over waits for leases that it does not know. */

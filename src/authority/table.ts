@@ -1,7 +1,7 @@
 /**
  * One table: rows in memory, and records under `<name>/<key>` in the store.
  *
- * A write only notes the key. The row is encoded when the changes are taken, once per batch of entries. So a session
+ * A write only records the key. The row is encoded when the changes are taken, once per batch of entries. So a session
  * that answered fifty requests in a batch is encoded once, and a lease that was granted and released within one batch
  * causes no change.
  */

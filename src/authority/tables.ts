@@ -1,5 +1,5 @@
 /**
- * The replicated state: all tables, and the values derived from them. Reads come from memory. Writes are noted, so that
+ * The replicated state: all tables, and the values derived from them. Reads come from memory. Writes are recorded, so that
  * the driver can commit the effects of entries in one batch with the applied index. No other object may hold state,
  * because it would be lost at a restart, and replicas would then differ.
  */

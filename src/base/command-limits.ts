@@ -2,8 +2,8 @@
 import type { Reason } from './reasons.ts'
 import type { Resources } from './resources.ts'
 
-/** What can keep a machine from enforcing limits, with the limits that each obstacle concerns. */
-const OBSTACLES = {
+/** What can keep a machine from enforcing limits, with the limits that each blocker concerns. */
+const BLOCKERS = {
   limits_need_update: ['max_memory_mib', 'max_cores'],
   limits_need_cgroup_v2: ['max_memory_mib', 'max_cores'],
   limits_need_service: ['max_memory_mib', 'max_cores'],
@@ -11,23 +11,23 @@ const OBSTACLES = {
   cpu_not_delegated: ['max_cores'],
 } as const satisfies Partial<Record<Reason, readonly (keyof Resources)[]>>
 
-export type LimitObstacle = keyof typeof OBSTACLES
+export type LimitBlocker = keyof typeof BLOCKERS
 
-export const isLimitObstacle = (code: string | undefined): code is LimitObstacle =>
-  code !== undefined && Object.hasOwn(OBSTACLES, code)
+export const isLimitBlocker = (code: string | undefined): code is LimitBlocker =>
+  code !== undefined && Object.hasOwn(BLOCKERS, code)
 
 export const hasLimits = ({ max_memory_mib, max_cores }: Resources = {}): boolean =>
   max_memory_mib !== undefined || max_cores !== undefined
 
-/** @param obstacles as the machine reports them. A version that knows no limits reports nothing. */
+/** @param blockers as the machine reports them. A version that knows no limits reports nothing. */
 export function limitObjections(
   resources: Resources = {},
-  obstacles: readonly string[] = ['limits_need_update'],
-): readonly LimitObstacle[] {
+  blockers: readonly string[] = ['limits_need_update'],
+): readonly LimitBlocker[] {
   // The container engine enforces them, or the task fails before its start.
   if (resources.image !== undefined) return []
-  // If a newer version reports an unknown obstacle, its worker refuses the tasks that it concerns.
-  return obstacles
-    .filter(isLimitObstacle)
-    .filter((code) => OBSTACLES[code].some((limit) => resources[limit] !== undefined))
+  // If a newer version reports an unknown blocker, its worker refuses the tasks that it concerns.
+  return blockers
+    .filter(isLimitBlocker)
+    .filter((code) => BLOCKERS[code].some((limit) => resources[limit] !== undefined))
 }

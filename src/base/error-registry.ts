@@ -385,7 +385,7 @@ export const ERRORS = {
     'the connection to the node broke before {what} ended',
     502,
     5,
-    'the work may still be running: `{look}` shows its state',
+    'the work may still be running: `{nextCommand}` shows its state',
   ),
   'peer.failed': entry(
     'the other side reported the error {code}: {reason}',

@@ -15,7 +15,7 @@ export {
   encodeSharing,
 } from './codec.ts'
 export { collectGarbage } from './collect-garbage.ts'
-export { hasLimits, isLimitObstacle, type LimitObstacle, limitObjections } from './command-limits.ts'
+export { hasLimits, isLimitBlocker, type LimitBlocker, limitObjections } from './command-limits.ts'
 export { commandLine } from './command-line.ts'
 export {
   CodedError,
@@ -28,7 +28,7 @@ export {
 } from './errors.ts'
 export { EVENT_KINDS, EVENT_TYPES, type EventKind, type EventType, type KindOf } from './event-types.ts'
 export { optionFeature, PROTOCOL_FEATURES, type ProtocolFeature } from './features.ts'
-export { fileTrouble } from './file-trouble.ts'
+export { describeFileError } from './file-error.ts'
 export { isForwarded, isLocalHost } from './forwarded.ts'
 export { LAUNCHER_FIELDS, LAUNCHER_TOKEN, pickLauncher } from './group-launcher.ts'
 export * from './ids.ts'

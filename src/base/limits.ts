@@ -79,7 +79,7 @@ export const LIMITS = {
   rosterMax: 1000,
 
   /** Processes of one peer that are remembered: the running one, the one before it, and a copy of either. Above the limit, the oldest is forgotten. */
-  peerLivesMax: 4,
+  peerGenerationsMax: 4,
 
   // store
   ...STORE_LIMITS,
@@ -170,7 +170,7 @@ export const LIMITS = {
   controlStopMsMax: 5_000,
 
   // events
-  /** Events that a node keeps, in memory (2 MB) and on disk. There are three such logs: one for the mesh, one for leases and tasks, and the audit log. This is enough for months of a quiet mesh or an hour of a busy one. Above the limit, the oldest events are deleted. */
+  /** Events that a node keeps, in memory (2 MB) and on disk. There are three such logs: one for the mesh, one for leases and tasks, and the audit log. This is enough for months of an idle mesh or an hour of a busy one. Above the limit, the oldest events are deleted. */
   eventsKept: 10_000,
   /** Grants and releases of leases that are recorded one by one. Above the limit, the others within the same second are only counted. */
   leaseEventsPerSecondMax: 200,
@@ -312,7 +312,7 @@ export const LIMITS = {
   inviteTtlMsMin: 1000,
   /** One week, because anybody who has an open invite can join. */
   inviteTtlMsMax: 7 * 24 * 3_600_000,
-  /** Ten years, the life of a machine, because credentials are not renewed. */
+  /** Ten years, the lifetime of a machine, because credentials are not renewed. */
   credentialValidityMs: 10 * 365 * 24 * 3_600_000,
   /** The clocks of two machines may be one day apart before a new credential is refused as not valid yet. */
   credentialClockSkewMs: 24 * 3_600_000,

@@ -1,5 +1,5 @@
 /**
- * The demands of a task: hardware, kind of work and priority. The task core, placement and the worker all need them and may not import each other, so
+ * The requirements of a task: hardware, kind of work and priority. The task core, placement and the worker all need them and may not import each other, so
  * they are defined here in `base`. The names of the resources are those of the message that carries a task to its worker.
  */
 import { z } from 'zod'
@@ -55,7 +55,7 @@ const neededSchema = z.object({
 })
 export type Resources = Readonly<z.output<typeof neededSchema>>
 
-/** Demands about GPUs without a number of GPUs ask for one GPU. */
+/** Requirements about GPUs without a number of GPUs ask for one GPU. */
 export const resourcesSchema = neededSchema.transform((needed): Resources => {
   const { gpus, gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu } = needed
   const aboutGpus = [gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu]
@@ -93,7 +93,7 @@ export const demandSchema = z.object({
   session: z.string().min(1).max(LIMITS.sessionCharsMax).optional(),
   /** What the task means for the unfinished tasks of its session. The default is `parallel`. */
   queue: z.enum(QUEUE_MODES).optional(),
-  /** The task fails if no node has room now, instead of waiting. */
+  /** The task fails if no node has capacity now, instead of waiting. */
   noWait: z.boolean().optional(),
   /** The caller runs what the task answers, so no machine with the role worker may get it. Only the submitter reads this. */
   adminsOnly: z.boolean().optional(),

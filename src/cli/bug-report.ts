@@ -1,6 +1,6 @@
 /** The files that the owner of a machine sends with a bug report. */
 import { writeFile } from 'node:fs/promises'
-import { CodedError, fileTrouble } from '../base/index.ts'
+import { CodedError, describeFileError } from '../base/index.ts'
 import type { GpuCapture } from '../gpu/index.ts'
 import type { Cli } from './command.ts'
 import { absolutePath } from './io.ts'
@@ -12,7 +12,7 @@ export async function writeNewJson(cli: Cli, flag: string, file: string, content
   const path = absolutePath(cli.io, file)
   const text = `${JSON.stringify({ version: cli.deps.version, ...content }, undefined, 2)}\n`
   await writeFile(path, text, { flag: 'wx' }).catch((cause: NodeJS.ErrnoException) => {
-    const why = cause.code === 'EEXIST' ? 'it exists already' : fileTrouble(cause)
+    const why = cause.code === 'EEXIST' ? 'it exists already' : describeFileError(cause)
     const accepts = `the path of a new file in a folder that you may write to (${why})`
     throw new CodedError('input.invalid', { field: flag, got: file, accepts }, { cause })
   })

@@ -5,13 +5,13 @@
 import { performance } from 'node:perf_hooks'
 import { collectGarbage } from '../base/index.ts'
 
-const LOOK_MS = 30_000
+const POLL_MS = 30_000
 /** The node counts as idle if its event loop was busy for less than this part of the time. A collection blocks it for about 0.1 s. */
 const BUSY_PART_MAX = 0.1
 /** A collection must be worth at least this much. Even an idle node produces 1 MiB of garbage per minute. */
 const WORTH_BYTES = 6 * 1024 ** 2
-/** Looks between two collections: four minutes, so that their cost does not matter. */
-const LOOKS_BETWEEN = 8
+/** Polls between two collections: four minutes, so that their cost does not matter. */
+const POLLS_BETWEEN = 8
 
 interface Memory {
   /** The busy part of the time since the last call, from 0 to 1. */
@@ -20,16 +20,16 @@ interface Memory {
   collect(): void
 }
 
-/** @returns a function that the caller calls every `LOOK_MS`. Its first call in an idle node always collects, to free the memory of the start. */
+/** @returns a function that the caller calls every `POLL_MS`. Its first call in an idle node always collects, to free the memory of the start. */
 export function collectorAtRest(memory: Memory): () => void {
   let afterLast = Number.NEGATIVE_INFINITY
-  let looks = LOOKS_BETWEEN
+  let polls = POLLS_BETWEEN
   return () => {
-    looks += 1
-    if (memory.busyPart() > BUSY_PART_MAX || looks <= LOOKS_BETWEEN) return
+    polls += 1
+    if (memory.busyPart() > BUSY_PART_MAX || polls <= POLLS_BETWEEN) return
     if (memory.rssBytes() < afterLast + WORTH_BYTES) return
     memory.collect()
-    looks = 0
+    polls = 0
     afterLast = memory.rssBytes()
   }
 }
@@ -37,7 +37,7 @@ export function collectorAtRest(memory: Memory): () => void {
 /** Collects whenever the node is idle. */
 export function collectAtRest(): void {
   let before = performance.eventLoopUtilization()
-  const look = collectorAtRest({
+  const display = collectorAtRest({
     busyPart: () => {
       const now = performance.eventLoopUtilization()
       const { utilization } = performance.eventLoopUtilization(now, before)
@@ -47,5 +47,5 @@ export function collectAtRest(): void {
     rssBytes: () => process.memoryUsage.rss(),
     collect: () => collectGarbage({ type: 'major', execution: 'sync', flavor: 'last-resort' }),
   })
-  setInterval(look, LOOK_MS).unref()
+  setInterval(display, POLL_MS).unref()
 }

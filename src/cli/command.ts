@@ -17,7 +17,7 @@ import type { CliDeps } from './deps.ts'
 import { type CommandText, commandTexts, GROUPS } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
 import { dataDirectory } from './options.ts'
-import { chosenMesh, type MeshOptions, meshNote } from './profiles.ts'
+import { chosenMesh, type MeshOptions, meshNotice } from './profiles.ts'
 import { type Paint, paintFor } from './render/paint.ts'
 
 const LINE_FEED = 0x0a
@@ -73,7 +73,7 @@ export class Cli {
   }
 
   /** Colours and width for tables on standard output. */
-  get look(): { readonly paint: Paint; readonly width: number | undefined } {
+  get display(): { readonly paint: Paint; readonly width: number | undefined } {
     return { paint: paintFor(this.io, this.io.stdout), width: this.io.stdout.columns }
   }
 
@@ -88,7 +88,7 @@ export class Cli {
     await this.io[stream].write(chunk)
   }
 
-  /** Prints a note for people on standard error. On a terminal it starts on a new line. */
+  /** Prints a notice for people on standard error. On a terminal it starts on a new line. */
   async say(text: string): Promise<void> {
     const start = this.isLineOpen && this.io.stderr.isTerminal ? '\n' : ''
     this.isLineOpen = false
@@ -131,8 +131,8 @@ export function addCommand<Options>(
         cli.dataDir = mesh.dataDir
         cli.profile = mesh.profile
         cli.isDataDirGiven = (typed.dataDir ?? mesh.profile) !== undefined
-        const note = cli.json || options.quiet ? undefined : meshNote(command.name(), mesh, cli.io)
-        if (note !== undefined) await cli.say(note)
+        const notice = cli.json || options.quiet ? undefined : meshNotice(command.name(), mesh, cli.io)
+        if (notice !== undefined) await cli.say(notice)
       }
       await run(options as Options, command.args)
     })

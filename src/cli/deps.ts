@@ -10,7 +10,7 @@ import type {
 } from '../node/control/index.ts'
 import type { checkOwnInvite } from '../node/identity/index.ts'
 import type {
-  AsideFolder,
+  ArchivedFolder,
   checkStore,
   inviteForWords,
   isInUse,
@@ -46,7 +46,7 @@ export interface CliDeps {
   /** `populi switch` while no node runs. @throws CodedError `store.absent`, `config.…`, `switch.…` */
   switchAtRest(dataDir: string, request: SwitchRequest): Promise<SwitchesView>
   /** Moves the data of a stopped node away; `undefined` when there are none. @throws CodedError `store.write_failed`, `store.other_account` */
-  setAside(dataDir: string): Promise<AsideFolder | undefined>
+  archiveDataDir(dataDir: string): Promise<ArchivedFolder | undefined>
   /** A client for the node that uses `dataDir`. It connects at each call, so creating it never fails. The audit log names `agent` as the caller. */
   connect<Of extends Calls>(dataDir: string, calls: Of, silenceMsMax?: number, agent?: string): Client<Of>
   /**

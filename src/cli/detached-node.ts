@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { CodedError, type ErrorShape, LIMITS, present } from '../base/index.ts'
 
 const STANDARD_ERROR = 2
-const LOOK_AT_LOG_MS = 10_000
+const LOG_POLL_MS = 10_000
 const PRIVATE = 0o600
 
 export const logOf = (dataDir: string): string => join(dataDir, 'node.log')
@@ -52,5 +52,5 @@ export function boundLog(dataDir: string): void {
     if (fstatSync(STANDARD_ERROR).size <= LIMITS.detachedLogBytesMax) return
     copyFileSync(path, `${path}.old`)
     ftruncateSync(STANDARD_ERROR)
-  }, LOOK_AT_LOG_MS).unref()
+  }, LOG_POLL_MS).unref()
 }

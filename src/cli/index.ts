@@ -39,7 +39,7 @@ export {
   sinceOption,
   tailOption,
 } from './options.ts'
-export { sayUnreplaced } from './path-notes.ts'
+export { sayUnreplaced } from './path-warnings.ts'
 export { chosenMesh, DEV_PROFILE, devDataDirectory, type MeshOptions } from './profiles.ts'
 export { homeOf } from './project/find-project.ts'
 export { OptionValues } from './project/option-values.ts'

@@ -4,7 +4,7 @@ import { basename, isAbsolute, resolve } from 'node:path'
 import type { Writable } from 'node:stream'
 import { setTimeout } from 'node:timers/promises'
 import { isatty } from 'node:tty'
-import { CodedError, fileTrouble } from '../base/index.ts'
+import { CodedError, describeFileError } from '../base/index.ts'
 import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
 import { hasBattery, ownArgumentBytes } from '../os/index.ts'
 import { exitCodeOfSignal } from './exit-code.ts'
@@ -154,6 +154,6 @@ export function streamSink(
 function writeError(cause: NodeJS.ErrnoException, name: string, isTerminal: boolean): CodedError {
   // A closed terminal also reports EIO, which otherwise means a broken disk.
   if (cause.code === 'ENOSPC' || (cause.code === 'EIO' && !isTerminal))
-    return new CodedError('store.write_failed', { path: name, reason: fileTrouble(cause) }, { cause })
+    return new CodedError('store.write_failed', { path: name, reason: describeFileError(cause) }, { cause })
   return new CodedError('output.closed', {}, { cause })
 }

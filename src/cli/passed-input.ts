@@ -6,8 +6,8 @@
 import { assert, LIMITS } from '../base/index.ts'
 import type { WaitingInput } from '../os/index.ts'
 
-/** A silent pipe is looked at this often. Waiting for it in a thread would keep this process from ending. */
-const LOOK_MS_MAX = 50
+/** A silent pipe is peeked at this often. Waiting for it in a thread would keep this process from ending. */
+const POLL_MS_MAX = 50
 
 export interface PassedInput {
   /** The input in order. It can be read once. */
@@ -16,7 +16,7 @@ export interface PassedInput {
   read(bytes: number): void
 }
 
-/** The whole input as a stream, for a terminal and for input that cannot be looked at. */
+/** The whole input as a stream, for a terminal and for input that cannot be peeked at. */
 export const streamedInput = (pieces: AsyncIterable<Uint8Array>): PassedInput => ({
   pieces,
   read: () => undefined,
@@ -29,7 +29,7 @@ interface Parts {
   readonly pause: (ms: number) => Promise<void>
 }
 
-export class LookedAtInput implements PassedInput {
+export class PeekedInput implements PassedInput {
   readonly pieces: AsyncIterable<Uint8Array>
   private readonly parts: Parts
   private shownBytes = 0
@@ -38,7 +38,7 @@ export class LookedAtInput implements PassedInput {
 
   constructor(parts: Parts) {
     this.parts = parts
-    this.pieces = this.look()
+    this.pieces = this.peek()
   }
 
   read(bytes: number): void {
@@ -49,7 +49,7 @@ export class LookedAtInput implements PassedInput {
     if (this.takenBytes === this.shownBytes) this.allTaken?.resolve()
   }
 
-  private async *look(): AsyncGenerator<Uint8Array> {
+  private async *peek(): AsyncGenerator<Uint8Array> {
     const { waiting, rest } = this.parts
     while (this.takenBytes < LIMITS.inputPeekBytesMax) {
       assert(this.takenBytes === this.shownBytes, 'the next piece is looked at when the last one was taken')
@@ -67,8 +67,8 @@ export class LookedAtInput implements PassedInput {
   }
 
   private async next(): Promise<Uint8Array> {
-    for (let afterMs = 1; ; afterMs = Math.min(2 * afterMs, LOOK_MS_MAX)) {
-      const piece = this.parts.waiting.look(LIMITS.inputPeekBytesMax)
+    for (let afterMs = 1; ; afterMs = Math.min(2 * afterMs, POLL_MS_MAX)) {
+      const piece = this.parts.waiting.peek(LIMITS.inputPeekBytesMax)
       if (piece !== undefined) return piece
       await this.parts.pause(afterMs)
     }

@@ -4,7 +4,7 @@ import { fstatSync, type Stats, statSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { openWaitingInput } from '../os/index.ts'
-import { LookedAtInput, type PassedInput, streamedInput } from './passed-input.ts'
+import { type PassedInput, PeekedInput, streamedInput } from './passed-input.ts'
 
 const STDIN = 0
 
@@ -22,12 +22,12 @@ export async function processInput(isTyped: boolean): Promise<PassedInput | unde
   if (isatty(STDIN)) return isTyped ? streamedInput(process.stdin) : undefined
   const waiting = await openWaitingInput(STDIN)
   if (waiting === undefined) return streamedInput(process.stdin)
-  return new LookedAtInput({ waiting, rest: () => process.stdin, pause })
+  return new PeekedInput({ waiting, rest: () => process.stdin, pause })
 }
 
 export async function hasUnreadInput(): Promise<boolean> {
   const waiting = statOf(STDIN) && (await openWaitingInput(STDIN))
-  return (waiting?.look(1)?.length ?? 0) > 0
+  return (waiting?.peek(1)?.length ?? 0) > 0
 }
 
 /** `undefined` when the descriptor is closed. */

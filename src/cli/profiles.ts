@@ -9,7 +9,7 @@ import { dataDirectory, usualDataDirectory } from './options.ts'
 const DEFAULT_PROFILE = 'default'
 export const DEV_PROFILE = 'dev'
 
-/** Without dots, which the names of folders have that were set aside. */
+/** Without dots, which the names of folders have that were archived. */
 const NAME = wordKind('up to 40 letters, digits, hyphens and underscores, such as fleet', (text) =>
   /^[\p{L}\p{N}][\p{L}\p{M}\p{N}_-]{0,39}$/u.test(text) ? text.toLowerCase() : new Refused(),
 )
@@ -68,9 +68,9 @@ function devAround(folder: string, io: CliIo): string | undefined {
 }
 
 /** A folder that is missing or closed has no profile. */
-function attempt<Found>(look: () => Found): Found | undefined {
+function attempt<Found>(read: () => Found): Found | undefined {
   try {
-    return look()
+    return read()
   } catch {
     return undefined
   }
@@ -87,7 +87,7 @@ const ONLY_LOOKING: ReadonlySet<string> = new Set([
  * named too as soon as there is another one.
  * @param verb the last word of the command's name.
  */
-export function meshNote(verb: string, { profile, dataDir }: MeshOptions, io: CliIo): string | undefined {
+export function meshNotice(verb: string, { profile, dataDir }: MeshOptions, io: CliIo): string | undefined {
   if (ONLY_LOOKING.has(verb)) return undefined
   const isOneOfSeveral = (): boolean =>
     dataDir === usualDataDirectory(io) && profilesOf(io).some((one) => one.profile !== DEFAULT_PROFILE)

@@ -2,7 +2,7 @@
 
 import { isAbsolute, relative } from 'node:path'
 import type { Command } from 'commander'
-import { CodedError, fileTrouble, LIMITS, type TaskId } from '../base/index.ts'
+import { CodedError, describeFileError, LIMITS, type TaskId } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { parseSecretName } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
@@ -153,6 +153,6 @@ async function readEnvFile(path: string): Promise<ReadonlyMap<string, string>> {
     return parseEnvFile(path, readTextFile(path, LIMITS.envFileBytesMax))
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
-    throw new CodedError('secret.env_file_unreadable', { path, reason: fileTrouble(cause) }, { cause })
+    throw new CodedError('secret.env_file_unreadable', { path, reason: describeFileError(cause) }, { cause })
   }
 }

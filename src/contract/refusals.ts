@@ -46,7 +46,7 @@ export const REFUSALS = {
   tooMany: refusal(429, 'populi: too many requests from this address'),
   /** The mesh cannot answer now. Clients do not take this status for the loss of a lease. */
   notNow: refusal(503, 'populi: the mesh cannot answer now, try again'),
-  /** Only machines with the role admin serve older programs. */
+  /** Only machines with the role admin serve legacy clients. */
   notHere: unconfigured(
     'populi: the role of this machine does not allow this request, use the address of a machine with the role admin',
   ),

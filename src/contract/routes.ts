@@ -9,7 +9,7 @@ export const ROUTES = {
   health: { method: 'GET', path: '/health', answerText: 'ok\n' },
   /** Not part of the legacy interface. Returns the OpenAPI document. */
   openapi: { method: 'GET', path: '/openapi.json' },
-  /** Not part of the legacy interface. Figures for Prometheus, of this node or of the one that `node` names. */
+  /** Not part of the legacy interface. Metrics for Prometheus, of this node or of the one that `node` names. */
   metrics: { method: 'GET', path: '/metrics' },
   /** Not part of the legacy interface. The nodes of the mesh, as `http_sd_configs` of Prometheus reads them. */
   metricsTargets: { method: 'GET', path: '/metrics/targets' },

@@ -89,7 +89,7 @@ export class CommandGroup {
     }
   }
 
-  /** Only a missing file counts as 0, because a guess could give a false proof of quiet. */
+  /** Only a missing file counts as 0, because a guess could give a false proof of termination. */
   private counter(file: string, name: string): number {
     try {
       const lines = readFileSync(join(this.folder, file), 'latin1').split('\n')
@@ -112,6 +112,6 @@ function ifPossible(change: () => void): void {
   try {
     change()
   } catch {
-    // The proof of quiet depends on `isEmpty`, and not on the success of a change.
+    // The proof of termination depends on `isEmpty`, and not on the success of a change.
   }
 }

@@ -80,7 +80,7 @@ class LibraryStarter {
 
   constructor(library: CLibrary) {
     this.library = library
-    process.on('SIGCHLD', () => this.look())
+    process.on('SIGCHLD', () => this.poll())
   }
 
   start({ path, argv, env, cwd, fed, nice, terminal: wanted }: ProgramStart): StartedCommand {
@@ -141,7 +141,7 @@ class LibraryStarter {
   }
 
   /** One SIGCHLD may stand for several ended children. */
-  private look(): void {
+  private poll(): void {
     for (const end of this.library.endsOf(this.running.keys())) {
       this.running.get(end.pid)?.({ ...nameSignal(end), usage: usageOf(end) })
       this.running.delete(end.pid)

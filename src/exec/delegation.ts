@@ -10,16 +10,16 @@ import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
-import { LIMITS, type LimitObstacle, type Logger } from '../base/index.ts'
+import { LIMITS, type LimitBlocker, type Logger } from '../base/index.ts'
 import { controlGroupOf, GROUPS_FOLDER } from '../os/index.ts'
 
 export interface Delegation {
   /** The folder of the delegated group; `undefined` when there is none. */
   readonly folder: string | undefined
-  readonly obstacles: readonly LimitObstacle[]
+  readonly blockers: readonly LimitBlocker[]
 }
 
-export const NO_DELEGATION: Delegation = { folder: undefined, obstacles: ['limits_need_service'] }
+export const NO_DELEGATION: Delegation = { folder: undefined, blockers: ['limits_need_service'] }
 
 /** What `claimDelegation` asks of the machine. Tests supply their own. */
 export interface GroupHost {
@@ -40,7 +40,7 @@ const CONTROLLERS = ['memory', 'cpu'] as const
 /** Call this before the node starts other processes. It never rejects, because a node is of use without limits. */
 export async function claimDelegation(logger: Logger, host: GroupHost = THIS_MACHINE): Promise<Delegation> {
   if (!existsSync(join(host.groupsFolder, 'cgroup.controllers')))
-    return { folder: undefined, obstacles: ['limits_need_cgroup_v2'] }
+    return { folder: undefined, blockers: ['limits_need_cgroup_v2'] }
   try {
     const group = host.ownGroup()
     if (group === undefined || !(await isDelegated(group, host))) return NO_DELEGATION
@@ -72,12 +72,12 @@ function prepare(folder: string): Delegation {
   const wordsOf = (file: string): readonly string[] =>
     readFileSync(join(folder, file), 'latin1').match(/\S+/g) ?? []
   const given = CONTROLLERS.filter((name) => wordsOf('cgroup.controllers').includes(name))
-  const obstacles = CONTROLLERS.flatMap((name) =>
+  const blockers = CONTROLLERS.flatMap((name) =>
     given.includes(name) ? [] : (`${name}_not_delegated` as const),
   )
-  if (given.length === 0) return { folder: undefined, obstacles }
+  if (given.length === 0) return { folder: undefined, blockers }
   mkdirSync(join(folder, 'node'), { recursive: true })
   for (const pid of wordsOf('cgroup.procs')) writeFileSync(join(folder, 'node', 'cgroup.procs'), pid)
   writeFileSync(join(folder, 'cgroup.subtree_control'), given.map((name) => `+${name}`).join(' '))
-  return { folder, obstacles }
+  return { folder, blockers }
 }

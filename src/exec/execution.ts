@@ -103,7 +103,7 @@ export interface InputSource {
 export interface ExecutionDeadline {
   /** The command is told to end (TERM). */
   readonly termAt: BootMs
-  /** Everything left of the command gets KILL. The time to prove quiet comes after this. */
+  /** Everything left of the command gets KILL. The time to prove termination comes after this. */
   readonly killAt: BootMs
 }
 
@@ -136,7 +136,7 @@ export interface ExecutionEnd {
   readonly processes?: readonly ProcessIdentity[]
   /** With `exited`: what the command had left running, and what was ended for this reason. */
   readonly left?: readonly LeftProcess[]
-  /** When it is not quiet: the processes that could not be ended, if they are known. */
+  /** When it is not terminated: the processes that could not be ended, if they are known. */
   readonly remaining?: readonly RemainingProcess[]
   /**
    * With `spawn-failed`: `exec.not_found`, `exec.spawn_failed`, `function.not_loaded`; with `guardian-lost`: `exec.guardian_lost`;
@@ -175,7 +175,7 @@ export interface Execution {
   readonly executionId: ExecutionId
   /** Rejects with a `CodedError` when nothing was started. A rejection that nothing handles is harmless. */
   readonly started: Promise<{ readonly pid: number }>
-  /** Never rejects. Settles when all output was taken and the execution is quiet, or when a limit has passed. */
+  /** Never rejects. Settles when all output was taken and the execution is terminated, or when a limit has passed. */
   readonly ended: Promise<ExecutionEnd>
   /** Replaces the deadline. Has no effect once the command was told to end. */
   extend(deadline: ExecutionDeadline): void

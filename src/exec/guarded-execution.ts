@@ -3,7 +3,7 @@
  *
  *   running ── exits by itself ── nothing left, or 0.5 s ─────┐
  *      │                                                      ▼
- *      └─ order or termAt: TERM ── group empty, or killAt ── KILL ── quiet ── output drained ── ended
+ *      └─ order or termAt: TERM ── group empty, or killAt ── KILL ── terminated ── output drained ── ended
  *
  * Processes that a command leaves in the background are part of the task. When the main process ends by itself, they
  * have half a second to finish, such as a `tee` that writes the last lines. Then they are killed. When the command was
@@ -34,11 +34,11 @@ import { executionMarker } from './markers.ts'
 import { OutputPump } from './output-pump.ts'
 import type { EndedEvent, GuardianEvent, RunCommand } from './protocol.ts'
 import type { WindowSize } from './pseudo-terminal.ts'
-import { endProcesses, type Look, type OrphanOwner, ProcessSearch } from './quiet.ts'
 import type { SpawnedCommand } from './spawn-command.ts'
+import { endProcesses, type OrphanOwner, type ProcessScan, ProcessSearch } from './termination.ts'
 
 /** Interval of `GuardedExecution.look`, and so the longest delay before a deadline is noticed, also after a suspend. */
-export const LOOK_MS = 50
+export const POLL_MS = 50
 
 const SAVING_POLL_MS = 10
 /** How long before KILL an engine is told to stop the containers that a command has started. */
@@ -64,7 +64,7 @@ interface Interruption {
 export class GuardedExecution {
   readonly quiet: Promise<boolean>
   readonly containers: CommandContainers
-  private readonly resolveQuiet: (quiet: boolean) => void
+  private readonly resolveTerminated: (quiet: boolean) => void
   private readonly command: RunCommand
   private readonly leader: ProcessIdentity
   private readonly clock: Clock
@@ -115,7 +115,7 @@ export class GuardedExecution {
     )
     const { promise, resolve } = Promise.withResolvers<boolean>()
     this.quiet = promise
-    this.resolveQuiet = resolve
+    this.resolveTerminated = resolve
     this.exited = exited.then((exit) => {
       this.exit = exit
       this.onExit()
@@ -123,8 +123,8 @@ export class GuardedExecution {
     send({ kind: 'started', executionId, ...identity })
   }
 
-  /** Called every `LOOK_MS`. It reads the clock each time, because timers stand still while the machine sleeps. */
-  look(): void {
+  /** Called every `POLL_MS`. It reads the clock each time, because timers stand still while the machine sleeps. */
+  poll(): void {
     const now = this.clock.now()
     if (now >= this.deadline.killAt) this.kill('deadline')
     else if (now >= this.deadline.termAt) void this.stop('deadline')
@@ -134,8 +134,8 @@ export class GuardedExecution {
     const { nice } = this.command
     if (nice !== undefined && this.cause === undefined)
       this.isSessionLowered ||= lowerSession(this.leader.pid, nice)
-    this.output.look()
-    this.inputPump?.look()
+    this.output.poll()
+    this.inputPump?.poll()
   }
 
   extend(deadline: ExecutionDeadline): void {
@@ -201,17 +201,17 @@ export class GuardedExecution {
   }
 
   /** Sends KILL at once. If the execution is already ending, its cause stays. */
-  kill(cause: EndCause, seen?: Look): void {
+  kill(cause: EndCause, seen?: ProcessScan): void {
     this.cause ??= cause
     if (this.killing) return
     this.killing = true
     const isClosed = this.containers.closeGate()
-    // A look from before that may have missed a container that was just starting.
+    // A scan from before that may have missed a container that was just starting.
     const first = this.command.client === undefined ? seen : undefined
     // An error of this search (for example, no file descriptor left) is deliberately not caught: guessing could report
-    // a false quiet. The guardian ends instead, and the node takes over.
-    void endProcesses(this.search, first).then(async (isQuiet) =>
-      this.resolveQuiet((await this.containers.endStarted()) && isQuiet && isClosed),
+    // a false proof of termination. The guardian ends instead, and the node takes over.
+    void endProcesses(this.search, first).then(async (isTerminated) =>
+      this.resolveTerminated((await this.containers.endStarted()) && isTerminated && isClosed),
     )
   }
 
@@ -247,14 +247,14 @@ export class GuardedExecution {
   }
 
   private hurry(): void {
-    this.output.hurry(LIMITS.execDrainMsMax / LOOK_MS)
+    this.output.hurry(LIMITS.execDrainMsMax / POLL_MS)
   }
 
   private async stop(cause: EndCause): Promise<void> {
     if (this.cause !== undefined) return
     this.cause = cause
-    // While every parent still lives, descent can be seen. The search remembers the processes that it finds here.
-    const { found } = await this.search.look()
+    // While every parent still runs, descent can be seen. The search remembers the processes that it finds here.
+    const { found } = await this.search.scan()
     // A shell with a terminal ignores TERM, and each of its jobs has a group of its own.
     const hasTerminal = this.terminal !== undefined
     const inner = this.containers.groupsIn(found)
@@ -268,7 +268,7 @@ export class GuardedExecution {
   }
 
   private async sendInterrupt(interruption: Interruption): Promise<void> {
-    const { found } = await this.search.look()
+    const { found } = await this.search.scan()
     const [group = this.leader.pid] = this.containers.groupsIn(found)
     if (this.cause === undefined) interruption.handlers = interruptGroup(group, found)
   }
@@ -298,24 +298,26 @@ export class GuardedExecution {
   private async letFinish(): Promise<void> {
     this.cause = 'exited'
     const by = this.clock.now() + LIMITS.execLeftMsMax
-    const look = await this.lookUntil((found) => found.length === 0 || this.clock.now() >= by)
-    if (look === undefined) return
-    this.left = namesOf(look.found)
-    this.kill('exited', look)
+    const poll = await this.pollUntil((found) => found.length === 0 || this.clock.now() >= by)
+    if (poll === undefined) return
+    this.left = namesOf(poll.found)
+    this.kill('exited', poll)
   }
 
   /** The main process has ended after TERM. The rest of its group has until `killAt`. */
   private async outlast(cause: EndCause): Promise<void> {
-    const look = await this.lookUntil((found) => !found.some((info) => info.group === this.leader.pid))
-    if (look !== undefined) this.kill(cause, look)
+    const poll = await this.pollUntil((found) => !found.some((info) => info.group === this.leader.pid))
+    if (poll !== undefined) this.kill(cause, poll)
   }
 
-  /** @returns the look at which `isOver` was true; `undefined` when KILL was sent before. */
-  private async lookUntil(isOver: (found: Look['found']) => boolean): Promise<Look | undefined> {
+  /** @returns the scan at which `isOver` was true; `undefined` when KILL was sent before. */
+  private async pollUntil(
+    isOver: (found: ProcessScan['found']) => boolean,
+  ): Promise<ProcessScan | undefined> {
     for (let round = 0; !this.killing; round++) {
-      const look = await this.search.look()
-      if (isOver(look.found)) return this.killing ? undefined : look
-      await pause(Math.min(2 ** round, LOOK_MS))
+      const poll = await this.search.scan()
+      if (isOver(poll.found)) return this.killing ? undefined : poll
+      await pause(Math.min(2 ** round, POLL_MS))
     }
     return undefined
   }

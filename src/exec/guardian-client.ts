@@ -66,7 +66,7 @@ export class GuardianClient {
   /**
    * Ends the commands that an earlier run of the node left behind, then starts the guardian.
    *
-   * @returns the executions that were left, according to the journal. Those that are not quiet are tried again at the
+   * @returns the executions that were left, according to the journal. Those that are not terminated are tried again at the
    *   next start.
    * @throws CodedError `exec.unsupported_system`, `exec.guardian_lost`, `store.write_failed`
    */

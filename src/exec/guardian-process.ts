@@ -158,7 +158,7 @@ export class GuardianProcess {
   }
 }
 
-/** @throws CodedError `exec.guardian_lost` when this machine has no room for a process. */
+/** @throws CodedError `exec.guardian_lost` when this machine has no capacity for a process. */
 async function spawnGuardian({ directory, owner, delegated }: GuardianProcessInit): Promise<GuardianChild> {
   const args = [directory, String(process.pid), ...(delegated === undefined ? [] : [delegated])]
   const child: GuardianChild = spawn(process.execPath, [...FLAGS, PROGRAM, ...args], {

@@ -10,12 +10,12 @@ import { isAlive, type ProcessIdentity, type ProcessInfo, sendSignal } from '../
 import type { CommandStarter } from './command-starter.ts'
 import { CommandContainers, guardianCall, isMonitor } from './containers/guardian-side.ts'
 import { StartedContainers, wrappersFolder } from './containers/wrappers.ts'
-import { GuardedExecution, LOOK_MS } from './guarded-execution.ts'
+import { GuardedExecution, POLL_MS } from './guarded-execution.ts'
 import type { ExecutionJournal } from './journal.ts'
 import { marksOf, ownOwner } from './markers.ts'
 import type { GuardianCommand, GuardianEvent, RunCommand } from './protocol.ts'
-import type { OrphanOwner } from './quiet.ts'
 import { type SpawnedCommand, spawnCommand } from './spawn-command.ts'
+import type { OrphanOwner } from './termination.ts'
 
 /**
  * Delay before a command is recorded in the journal. Most short commands have ended by then and cost no file; creating
@@ -90,7 +90,7 @@ export class Guardian {
   }
 
   /**
-   * The node is gone: sends KILL to everything, without grace (ADR 0006). Resolves when all is quiet, or at the limit.
+   * The node is gone: sends KILL to everything, without grace (ADR 0006). Resolves when all is terminated, or at the limit.
    */
   async leave(): Promise<void> {
     this.leaving = true
@@ -130,17 +130,17 @@ export class Guardian {
     }, RECORD_AFTER_MS)
     this.executions.set(executionId, execution)
     this.keepLooking()
-    const isQuiet = await execution.quiet
-    if (isQuiet) clearTimeout(record)
-    if (isQuiet && isRecorded) this.journaled(() => journal.remove(executionId))
+    const isTerminated = await execution.quiet
+    if (isTerminated) clearTimeout(record)
+    if (isTerminated && isRecorded) this.journaled(() => journal.remove(executionId))
     // The next start tries again. Then nothing else may tell that these processes belong to the execution.
-    if (!isQuiet)
+    if (!isTerminated)
       this.journaled(() =>
         journal.add({ executionId, leader: spawned.identity, remaining: execution.remaining }),
       )
     const ended = await execution.ended()
     this.executions.delete(executionId)
-    if (!isQuiet) this.remember(execution)
+    if (!isTerminated) this.remember(execution)
     send(ended)
     this.keepLooking()
   }
@@ -172,15 +172,15 @@ export class Guardian {
   /** Runs the timer while there is a deadline to keep. */
   private keepLooking(): void {
     if (this.executions.size > 0 || this.nodeGuard !== undefined) {
-      this.looking ??= setInterval(() => this.look(), LOOK_MS)
+      this.looking ??= setInterval(() => this.poll(), POLL_MS)
       return
     }
     clearInterval(this.looking)
     this.looking = undefined
   }
 
-  private look(): void {
-    for (const execution of this.executions.values()) execution.look()
+  private poll(): void {
+    for (const execution of this.executions.values()) execution.poll()
     if (this.nodeGuard !== undefined && this.init.clock.now() >= this.nodeGuard.killAt)
       this.killNode(this.nodeGuard.label)
   }
@@ -191,7 +191,7 @@ export class Guardian {
     this.nodeGuard = undefined
     this.keepLooking()
     if (node === undefined || !isAlive(node)) return
-    this.journaled(() => journal.noteNodeKilled(label))
+    this.journaled(() => journal.recordNodeKilled(label))
     sendSignal(node.pid, 'SIGKILL')
   }
 

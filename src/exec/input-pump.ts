@@ -4,8 +4,8 @@
  */
 import type { CommandInput } from './command-starter.ts'
 
-/** Longest time between two looks at a pipe that is not empty. From then on, the guardian looks at even intervals. */
-const LOOK_MS_MAX = 32
+/** Longest time between two polls of a pipe that is not empty. From then on, the guardian polls at even intervals. */
+const POLL_MS_MAX = 32
 
 export class InputPump {
   private readonly input: CommandInput
@@ -34,7 +34,7 @@ export class InputPump {
     if (this.waiting.length === 0) this.input.pipe.end()
   }
 
-  look(): void {
+  poll(): void {
     const readBytes = this.writtenBytes - this.input.unread()
     if (readBytes <= this.toldBytes) return
     this.toldBytes = readBytes
@@ -44,7 +44,7 @@ export class InputPump {
   /** Nothing of the command is left. */
   close(): void {
     clearTimeout(this.timer)
-    this.look()
+    this.poll()
     this.input.close()
   }
 
@@ -58,16 +58,16 @@ export class InputPump {
       this.writtenBytes += piece.length
       this.waiting.shift()
       this.writeNext()
-      // Nobody waits for the news that a terminal has taken a key, and it would only delay the echo.
-      if (!this.input.isTyped) this.lookSoon(1)
+      // Nobody waits for the message that a terminal has taken a key, and it would only delay the echo.
+      if (!this.input.isTyped) this.pollSoon(1)
     })
   }
 
   /** Most commands read at once, and the next piece may wait until they have. */
-  private lookSoon(afterMs: number): void {
+  private pollSoon(afterMs: number): void {
     clearTimeout(this.timer)
-    this.look()
-    if (this.toldBytes < this.writtenBytes && afterMs <= LOOK_MS_MAX)
-      this.timer = setTimeout(() => this.lookSoon(2 * afterMs), afterMs)
+    this.poll()
+    if (this.toldBytes < this.writtenBytes && afterMs <= POLL_MS_MAX)
+      this.timer = setTimeout(() => this.pollSoon(2 * afterMs), afterMs)
   }
 }

@@ -1,8 +1,8 @@
 /**
- * Records the executions that the guardian has started and not yet proven quiet, in one small file each. The next run
+ * Records the executions that the guardian has started and not yet proven terminated, in one small file each. The next run
  * of the node reads them if node and guardian died at once.
  *
- * A record is written a moment after the start and removed after quiet, both synchronously, and on purpose without
+ * A record is written a moment after the start and removed after termination, both synchronously, and on purpose without
  * fsync. It is useful only while the processes that it names can live, which is until the machine stops. Until then the
  * page cache keeps it, whatever happens to its writer, and the boot id shows that a record is from an earlier boot. If
  * a record is lost to a full disk or damaged, the owner's mark still finds its processes.
@@ -82,7 +82,7 @@ export class ExecutionJournal {
   }
 
   /** @throws CodedError `store.write_failed` */
-  noteNodeKilled(label: string): void {
+  recordNodeKilled(label: string): void {
     const path = join(this.directory, NODE_KILLED)
     guarded(path, () => writeFileSync(path, label, { mode: 0o600 }))
   }

@@ -4,7 +4,7 @@ import { CommandGroup } from './command-group.ts'
 import { closeGate, containerNameOf, containersFolder, gateMarkOf, namesIn } from './containers/places.ts'
 import type { ExecutionJournal, StartedExecution } from './journal.ts'
 import { executionMarker, ownerMarker } from './markers.ts'
-import { endProcesses, ProcessSearch } from './quiet.ts'
+import { endProcesses, ProcessSearch } from './termination.ts'
 
 /** An execution that was still running when its guardian was lost. */
 export interface Leftover {
@@ -69,7 +69,7 @@ export async function endLeftovers(
   )
   const each = searches.map((search) => endProcesses(search))
   // Nothing tells which execution a process belongs to that only the owner's mark found. So while one is left, none is
-  // proven quiet.
+  // proven terminated.
   const nothingElse = (await everything) && areClosed
   const quiet = (await Promise.all(each)).map((proven) => proven && nothingElse)
   return [...byId.keys()].map((executionId, index) => {

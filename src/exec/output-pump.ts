@@ -24,8 +24,8 @@ export class OutputPump {
   private gatheredCredit = 0
   private gatheredFrom: OutputStream = 'stdout'
   private writersAreDead = false
-  private silentLooks = 0
-  private looksLeft = Number.POSITIVE_INFINITY
+  private silentPolls = 0
+  private pollsLeft = Number.POSITIVE_INFINITY
 
   constructor(
     pipes: Readonly<Record<OutputStream, Readable>>,
@@ -35,7 +35,7 @@ export class OutputPump {
     this.pipes = [pipes.stdout, pipes.stderr]
     for (const stream of ['stdout', 'stderr'] as const)
       pipes[stream].on('data', (piece: Buffer) => {
-        this.silentLooks = 0
+        this.silentPolls = 0
         this.gather(stream, piece)
         if (this.isWindowFull) for (const pipe of this.pipes) pipe.pause()
       })
@@ -56,8 +56,8 @@ export class OutputPump {
   }
 
   /** The command was told to end: limits how long a slow reader may delay the end. */
-  hurry(looksMax: number): void {
-    this.looksLeft = Math.min(this.looksLeft, looksMax)
+  hurry(pollsMax: number): void {
+    this.pollsLeft = Math.min(this.pollsLeft, pollsMax)
   }
 
   /**
@@ -65,11 +65,11 @@ export class OutputPump {
    * inherited it, and it would never end, so it is given up. The function counts calls instead of time: between two
    * calls the event loop has read all there was, even if this process got no processor time for a second.
    */
-  look(): void {
+  poll(): void {
     if (!this.writersAreDead) return
-    this.looksLeft--
-    if (!this.isWindowFull) this.silentLooks++
-    if (this.silentLooks <= LIMITS.execIdleLooksMax && this.looksLeft > 0) return
+    this.pollsLeft--
+    if (!this.isWindowFull) this.silentPolls++
+    if (this.silentPolls <= LIMITS.execIdlePollsMax && this.pollsLeft > 0) return
     for (const pipe of this.pipes) pipe.destroy()
   }
 

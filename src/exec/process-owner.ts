@@ -7,7 +7,7 @@ export type ProcessOwner = 'node' | 'task' | 'foreign' | 'gone'
 /** The facts that `processOwner` decides from. Tests supply their own. */
 export interface ProcessFacts {
   /**
-   * `undefined` where the kernel shows no such process: it has ended, is hidden by `hidepid`, or lives outside this
+   * `undefined` where the kernel shows no such process: it has ended, is hidden by `hidepid`, or runs outside this
    * container.
    */
   readonly read: (pid: number) => { readonly parent: number; readonly alive: boolean } | undefined

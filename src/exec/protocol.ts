@@ -130,7 +130,7 @@ const endedSchema = z.strictObject({
     .array(z.strictObject({ pid: pidSchema, command: z.string() }))
     .max(LIMITS.leftProcessesMax)
     .optional(),
-  /** When it is not quiet: the processes that could not be ended. */
+  /** When it is not terminated: the processes that could not be ended. */
   remaining: z
     .array(z.strictObject({ pid: pidSchema, command: z.string(), isProtected: z.boolean() }))
     .max(LIMITS.leftProcessesMax)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { LIMITS } from '../base/index.ts'
 import { type AmdCard, amdCards, fieldsOf, numberIn, type Sensors, sensorsOf, textIn } from './amd-cards.ts'
 import { bytesOf, computingOn, type DrmClient, drmClients, KFD_PROCESSES } from './amd-processes.ts'
-import { type Device, type DriverLook, deviceWithout } from './driver-look.ts'
+import { type Device, type DriverSample, deviceWithout } from './driver-sample.ts'
 import type { Absence, Fact } from './fact.ts'
 
 const NOT_TOLD: Absence = { missing: 'unsupported', reason: 'amdgpu does not report it' }
@@ -29,7 +29,7 @@ export class AmdDriver {
   }
 
   /** @param isForProof only KFD's list matters, so open files and sensors are not read again. */
-  look(isForProof = false): DriverLook {
+  sample(isForProof = false): DriverSample {
     const at = this.now()
     if (!isForProof) this.clients = drmClients(this.root)
     const cards = amdCards(this.root)

@@ -8,15 +8,15 @@ import { LIMITS, silentLogger } from '../base/index.ts'
 import { DRM, fieldsOf, KFD_NODES, mayOpen, NAME_LISTS, nameRows, namesIn, textIn } from './amd-cards.ts'
 import { KFD_PROCESSES, openDevices } from './amd-processes.ts'
 import { AmdClient, DriverClient } from './driver-client.ts'
-import type { Device, DriverLook } from './driver-look.ts'
+import type { Device, DriverSample } from './driver-sample.ts'
 
 export interface GpuCapture {
   readonly format: 1
   /** Such as `linux 6.12.9 x64`. */
   readonly system: string
   /** The results of the probes. */
-  readonly nvidia: DriverLook
-  readonly amd: DriverLook
+  readonly nvidia: DriverSample
+  readonly amd: DriverSample
   /** Both by their path below the root. A device file that the account may open is there as an empty file. */
   readonly files: Readonly<Record<string, string>>
   readonly links: Readonly<Record<string, string>>
@@ -60,7 +60,7 @@ export async function captureGpus(settings: {
   const root = settings.gpuSystemRoot
   const nvml = new DriverClient({ library: settings.nvmlLibrary, logger: silentLogger })
   const amdgpu = new AmdClient({ root, logger: silentLogger })
-  const [nvidia, amd] = await Promise.all([nvml.look(), amdgpu.look()])
+  const [nvidia, amd] = await Promise.all([nvml.sample(), amdgpu.sample()])
   nvml.stop()
   amdgpu.stop()
   const aliases = new Aliases()
@@ -70,8 +70,8 @@ export async function captureGpus(settings: {
     format: 1,
     // The rest of a kernel's name is chosen by whoever has built it.
     system: `${process.platform} ${/^[\d.]*/.exec(release())?.[0]} ${process.arch}`,
-    nvidia: aliases.inLook(nvidia, root),
-    amd: aliases.inLook(amd, root),
+    nvidia: aliases.inSample(nvidia, root),
+    amd: aliases.inSample(amd, root),
     files: Object.fromEntries(files.slice(0, LIMITS.gpuCaptureFilesMax)),
     links: Object.fromEntries(links.slice(0, LIMITS.gpuCaptureFilesMax)),
     isCut: files.length > LIMITS.gpuCaptureFilesMax,
@@ -138,7 +138,7 @@ class Aliases {
     )
   }
 
-  inLook(look: DriverLook, root: string): DriverLook {
+  inSample(sample: DriverSample, root: string): DriverSample {
     const replace = (key: string, value: unknown): unknown => {
       if (key === 'uuid') return this.ofUuid(value as Device['uuid'])
       if (typeof value !== 'string') return value
@@ -148,7 +148,7 @@ class Aliases {
       if (key === 'reason') return value.replace(/\/[^:]*\//g, '…/')
       return key === 'selector' ? value.replace(/(?<=^GPU-).*/, (id) => this.ofId(id)) : value
     }
-    return JSON.parse(JSON.stringify(look, replace)) as DriverLook
+    return JSON.parse(JSON.stringify(sample, replace)) as DriverSample
   }
 
   /** A PCI address, which stands in for a missing id, stays. */

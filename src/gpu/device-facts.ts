@@ -112,7 +112,7 @@ const memory = z.strictObject({
   usedBytes: count,
   /** Missing when the driver is too old to tell. */
   reservedBytes: count.optional(),
-  /** The device has no memory of its own, so these are the figures of the machine. */
+  /** The device has no memory of its own, so these are the metrics of the machine. */
   isSystems: z.literal(true).optional(),
 })
 type Memory = z.output<typeof memory>

@@ -2,11 +2,11 @@
  * The GPU driver as the node sees it. The driver is asked through the probe process, with a time limit. Without a
  * driver this costs almost nothing.
  *
- * Looks at the driver are shared. A caller that asks during a look gets the result of the next one, because the current
- * look may have begun before the caller's question. So a thousand questions per second cost no more than one look after
+ * Polls of the driver are shared. A caller that asks during a look gets the result of the next one, because the current
+ * poll may have begun before the caller's question. So a thousand questions per second cost no more than one poll after
  * another.
  *
- * A probe that does not answer in time is killed, and the next look starts a new one. A process that waits inside a
+ * A probe that does not answer in time is killed, and the next poll starts a new one. A process that waits inside a
  * driver may not end even then. While it exists no other probe is started, and the driver counts as silent, so at most
  * one process hangs in it.
  */
@@ -15,7 +15,7 @@ import { join } from 'node:path'
 import { LIMITS, type Logger } from '../base/index.ts'
 import { amdFolders } from './amd-cards.ts'
 import { type DevicePower, devicePower } from './device-power.ts'
-import type { DriverLook } from './driver-look.ts'
+import type { DriverSample } from './driver-sample.ts'
 import { ProbeProcess, type ProbeSource } from './probe-process.ts'
 
 const DEFAULT_LIBRARY = 'libnvidia-ml.so.1'
@@ -41,14 +41,14 @@ interface Driver {
 class ProbeClient {
   private readonly init: ProbeClientInit
   private readonly driver: Driver
-  /** Whether the next look serves only proofs. */
+  /** Whether the next poll serves only proofs. */
   private isForProof = true
   private probe: ProbeProcess | undefined
   /** Settles when a killed probe has ended. `undefined` when none is left. */
   private hanging: Promise<void> | undefined
-  private running: Promise<DriverLook> | undefined
-  private next: Promise<DriverLook> | undefined
-  private unusable: { readonly look: DriverLook; readonly until: number } | undefined
+  private running: Promise<DriverSample> | undefined
+  private next: Promise<DriverSample> | undefined
+  private unusable: { readonly sample: DriverSample; readonly until: number } | undefined
   private stopped = false
 
   constructor(init: ProbeClientInit, driver: Driver) {
@@ -64,13 +64,13 @@ class ProbeClient {
   }
 
   /**
-   * Looks at the driver after this call. Never rejects. Answers within `gpuAnswerMsMax`, or twice that if another look
+   * Polls the driver after this call. Never rejects. Answers within `gpuAnswerMsMax`, or twice that if another poll
    * has to finish first.
    * @param isForProof the caller needs only the processes that compute.
    */
-  look(isForProof = false): Promise<DriverLook> {
+  sample(isForProof = false): Promise<DriverSample> {
     this.isForProof &&= isForProof
-    // A look that has not begun yet also answers this caller.
+    // A poll that has not begun yet also answers this caller.
     if (this.next !== undefined) return this.next
     if (this.running === undefined) return this.begin()
     this.next = this.running.then(() => {
@@ -84,7 +84,7 @@ class ProbeClient {
     return this.driver.power()
   }
 
-  /** Closes the library, because an open one may keep the devices awake. The next look opens it again. */
+  /** Closes the library, because an open one may keep the devices awake. The next poll opens it again. */
   rest(): void {
     if (this.running !== undefined) return
     this.probe?.kill()
@@ -98,25 +98,25 @@ class ProbeClient {
     this.probe = undefined
   }
 
-  private begin(): Promise<DriverLook> {
+  private begin(): Promise<DriverSample> {
     const { isForProof } = this
     this.isForProof = true
-    this.running = this.ask(isForProof).then((look) => {
+    this.running = this.ask(isForProof).then((sample) => {
       this.running = undefined
-      return look
+      return sample
     })
     return this.running
   }
 
-  private async ask(isForProof: boolean): Promise<DriverLook> {
-    if (!this.isThere) return this.unusable?.look ?? { state: 'absent', reason: 'no driver is loaded' }
+  private async ask(isForProof: boolean): Promise<DriverSample> {
+    if (!this.isThere) return this.unusable?.sample ?? { state: 'absent', reason: 'no driver is loaded' }
     if (this.hanging !== undefined) return { state: 'silent', reason: 'a probe still hangs in the driver' }
     this.probe ??= new ProbeProcess(this.driver.source, this.init.logger)
     const { probe } = this
-    const look = await probe.ask(this.init.answerMsMax ?? LIMITS.gpuAnswerMsMax, isForProof)
-    if (look.state === 'silent') this.abandon(probe)
-    else if (look.state !== 'ready') this.markUnusable(probe, look)
-    return look
+    const sample = await probe.ask(this.init.answerMsMax ?? LIMITS.gpuAnswerMsMax, isForProof)
+    if (sample.state === 'silent') this.abandon(probe)
+    else if (sample.state !== 'ready') this.markUnusable(probe, sample)
+    return sample
   }
 
   private abandon(probe: ProbeProcess): void {
@@ -128,10 +128,10 @@ class ProbeClient {
   }
 
   /** The driver cannot be used for a while, so no process is kept for it. */
-  private markUnusable(probe: ProbeProcess, look: DriverLook): void {
+  private markUnusable(probe: ProbeProcess, sample: DriverSample): void {
     this.probe = undefined
     probe.kill()
-    this.unusable = { look, until: performance.now() + UNUSABLE_RETRY_MS }
+    this.unusable = { sample, until: performance.now() + UNUSABLE_RETRY_MS }
   }
 }
 

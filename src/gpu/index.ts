@@ -9,5 +9,5 @@
 export { captureGpus, type GpuCapture } from './capture.ts'
 export type { DevicePower } from './device-power.ts'
 export { AmdClient, DriverClient } from './driver-client.ts'
-export type { Device, DeviceProcess, DriverLook } from './driver-look.ts'
+export type { Device, DeviceProcess, DriverSample } from './driver-sample.ts'
 export { findSystemGpus, type SystemGpu } from './system-gpus.ts'

@@ -1,18 +1,18 @@
 /**
  * Asks NVIDIA's library, in the process that may hang with it (`probe-main.ts`). The library is opened at the first
- * look and stays open, because opening it wakes sleeping devices and takes seconds when no other process keeps them
+ * poll and stays open, because opening it wakes sleeping devices and takes seconds when no other process keeps them
  * awake. It is opened again when the kernel's list of devices has changed, or when a device was lost or failed, because
  * an open library never finds another device. While a device stays lost, reopening becomes rarer, so that the other
- * devices do not pay for it at each look.
+ * devices do not pay for it at each poll.
  *
- * At the end of an execution the node looks every few milliseconds to see which processes use the devices. So the
- * processes are read at each look, the constant facts once after opening, and the changing facts at intervals.
+ * At the end of an execution the node polls every few milliseconds to see which processes use the devices. So the
+ * processes are read at each poll, the constant facts once after opening, and the changing facts at intervals.
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../base/index.ts'
 import { type Answers, askAll, CONDITION, memoryOf, NATURE } from './device-facts.ts'
-import { type Device, type DriverLook, deviceWithout, type MigInstance } from './driver-look.ts'
+import { type Device, type DriverSample, deviceWithout, type MigInstance } from './driver-sample.ts'
 import type { Fact } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import { NvmlEvents } from './nvml-events.ts'
@@ -68,20 +68,20 @@ export class NvmlDriver {
     this.now = now
   }
 
-  look(): DriverLook {
+  sample(): DriverSample {
     if (this.opened?.listing !== this.listing()) this.close()
     const opened = this.opened ?? this.open()
     if ('state' in opened) return opened
     this.opened = opened
-    const found = lookThrough(opened, this.now())
-    const look = this.isOfLinux() ? found : withoutAccounts(opened.library, found)
-    if (look.state !== 'ready') this.close()
-    else if (look.devices.some(isTroubled)) this.openAgain()
+    const found = scanThrough(opened, this.now())
+    const sample = this.isOfLinux() ? found : withoutAccounts(opened.library, found)
+    if (sample.state !== 'ready') this.close()
+    else if (sample.devices.some(isTroubled)) this.openAgain()
     else this.reopenMs = 0
-    return look
+    return sample
   }
 
-  private open(): Opened | DriverLook {
+  private open(): Opened | DriverSample {
     const library = this.library ?? openNvml(this.source.library)
     if (typeof library === 'string')
       return { state: 'absent', reason: cut(`${this.source.library}: ${library}`) }
@@ -120,7 +120,7 @@ export class NvmlDriver {
   }
 }
 
-function lookThrough(opened: Opened, now: number): DriverLook {
+function scanThrough(opened: Opened, now: number): DriverSample {
   const { library, events } = opened
   const count = new Uint32Array(1)
   const code = library.call('nvmlDeviceGetCount', count)
@@ -135,7 +135,7 @@ function lookThrough(opened: Opened, now: number): DriverLook {
     cudaVersion: cudaVersionOf(library),
     devices: handles.map((handle, index) => {
       if ('missing' in handle) return deviceWithout(index, handle)
-      const device = lookAt(opened, handle.value, handles, now)
+      const device = inspect(opened, handle.value, handles, now)
       if ('missing' in device.xids) return device
       const own = happened.filter(
         (event) => event.device === handle.value.handle || isSame(event.uuid, device.uuid),
@@ -149,13 +149,13 @@ function lookThrough(opened: Opened, now: number): DriverLook {
  * Under WSL2 the library answers "unknown error" for every device when it is asked for processes, instead of reporting
  * the question as not supported. If only one device answers like that, it has a real problem.
  */
-function withoutAccounts(library: NvmlLibrary, look: DriverLook): DriverLook {
-  if (look.state !== 'ready') return look
+function withoutAccounts(library: NvmlLibrary, sample: DriverSample): DriverSample {
+  if (sample.state !== 'ready') return sample
   const reason = reasonOf(library, 'nvmlDeviceGetComputeRunningProcesses', NVML_ERROR.unknown)
   const isUnknown = ({ processes }: Device): boolean => 'missing' in processes && processes.reason === reason
-  if (!look.devices.every(isUnknown)) return look
+  if (!sample.devices.every(isUnknown)) return sample
   const processes = { missing: 'unsupported', reason } as const
-  return { ...look, devices: look.devices.map((device) => ({ ...device, processes })) }
+  return { ...sample, devices: sample.devices.map((device) => ({ ...device, processes })) }
 }
 
 function handleOf(library: NvmlLibrary, index: number): Handle {
@@ -172,7 +172,7 @@ function cudaVersionOf(library: NvmlLibrary): Fact<string> {
   return { value: `${Math.floor(version.value / 1000)}.${Math.floor((version.value % 1000) / 10)}` }
 }
 
-function lookAt(
+function inspect(
   opened: Opened,
   { index, handle }: { readonly index: number; readonly handle: DeviceHandle },
   all: readonly Handle[],
@@ -244,7 +244,7 @@ function migOf(library: NvmlLibrary, device: DeviceHandle): Device['mig'] {
   return { value: { isEnabled: true, instances: instances.flat() } }
 }
 
-const unusable = (library: NvmlLibrary, name: NvmlFunction, code: number): DriverLook => ({
+const unusable = (library: NvmlLibrary, name: NvmlFunction, code: number): DriverSample => ({
   state: code === NVML_ERROR.versionMismatch ? 'outdated' : 'unusable',
   reason: reasonOf(library, name, code),
 })

@@ -1,11 +1,11 @@
 /**
  * Critical errors (Xid) that the driver reports. The library has only one function for them, and it can wait. It does
- * not have to: the driver collects events in a set that stays open between two looks, and each look takes them out with
+ * not have to: the driver collects events in a set that stays open between two polls, and each poll takes them out with
  * a waiting time of 0. So no thread has to wait inside the driver, and only events that happen while the library is
  * closed are lost.
  */
 import { LIMITS } from '../base/index.ts'
-import type { Device } from './driver-look.ts'
+import type { Device } from './driver-sample.ts'
 import type { Fact } from './fact.ts'
 import { NVML_SUCCESS } from './nvml-codes.ts'
 import type { NvmlLibrary } from './nvml-library.ts'

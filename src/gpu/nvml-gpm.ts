@@ -1,6 +1,6 @@
 /**
  * How busy the tensor cores are. The library tells this for devices from Hopper on: it compares two samples, so the
- * first look at a device has no value. Each device keeps its last sample until the library is closed.
+ * first poll of a device has no value. Each device keeps its last sample until the library is closed.
  */
 import type { Fact } from './fact.ts'
 import { NVML_SUCCESS } from './nvml-codes.ts'

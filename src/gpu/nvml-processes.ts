@@ -1,6 +1,6 @@
 /** Reads the processes of a device. The answer has three versions, which the header does not describe completely. */
 import { assert, LIMITS } from '../base/index.ts'
-import type { Device, DeviceProcess } from './driver-look.ts'
+import type { Device, DeviceProcess } from './driver-sample.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
 import { ask, askText, cut, type DeviceHandle } from './nvml-query.ts'
 

@@ -1,7 +1,7 @@
 /** How the devices of a machine are connected: by NVLink and over PCI. */
 
 import { PCI_INFO_BYTES, pciAddressIn } from './device-facts.ts'
-import type { Device, PCI_PATHS } from './driver-look.ts'
+import type { Device, PCI_PATHS } from './driver-sample.ts'
 import type { Fact } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import type { NvmlLibrary } from './nvml-library.ts'

@@ -1,6 +1,6 @@
 /**
  * The probe: a process between the node and the driver. A call into a driver can hang forever. A thread that hangs
- * cannot be ended, but a process can be killed or at least abandoned. The probe answers one look per request, in order.
+ * cannot be ended, but a process can be killed or at least abandoned. The probe answers one poll per request, in order.
  * It ends together with its node: the closed channel ends it while it is idle, and the kernel while it hangs.
  *
  * Usage: node probe-main.ts SOURCE, with a `ProbeSource` as JSON, and an IPC channel.
@@ -8,7 +8,7 @@
 import { flushCompileCache } from 'node:module'
 import { z } from 'zod'
 import { conform, LIMITS, present } from '../base/index.ts'
-import type { DriverLook } from './driver-look.ts'
+import type { DriverSample } from './driver-sample.ts'
 
 const sourceSchema = z.union([
   z.strictObject({ library: z.string(), kernelFolder: z.string() }),
@@ -18,7 +18,7 @@ const argument: unknown = JSON.parse(present(process.argv[2], 'the source'))
 const source = conform(sourceSchema, argument, 'the source')
 
 /** If koffi does not support this system, the driver cannot be used and counts as absent. */
-async function openDriver(): Promise<{ look(isForProof: boolean): DriverLook }> {
+async function openDriver(): Promise<{ sample(isForProof: boolean): DriverSample }> {
   try {
     const { endWithParent } = await import('./parent-death.ts')
     endWithParent()
@@ -31,7 +31,7 @@ async function openDriver(): Promise<{ look(isForProof: boolean): DriverLook }> 
     return driver
   } catch (thrown) {
     const reason = `no FFI: ${String(thrown)}`.slice(0, LIMITS.gpuTextCharsMax)
-    return { look: () => ({ state: 'absent', reason }) }
+    return { sample: () => ({ state: 'absent', reason }) }
   }
 }
 
@@ -39,4 +39,4 @@ async function openDriver(): Promise<{ look(isForProof: boolean): DriverLook }> 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)
 process.on('disconnect', () => process.exit(0))
 const driver = openDriver()
-process.on('message', async (question) => void process.send?.((await driver).look(question === 'proof')))
+process.on('message', async (question) => void process.send?.((await driver).sample(question === 'proof')))

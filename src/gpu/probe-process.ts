@@ -1,12 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { conform, LIMITS, type Logger, toCodedError } from '../base/index.ts'
-import { type DriverLook, driverLookSchema } from './driver-look.ts'
+import { type DriverSample, driverSampleSchema } from './driver-sample.ts'
 import type { NvmlSource } from './nvml-driver.ts'
 
 /** `.ts` in the repository, `.js` in the package. */
 const PROGRAM = fileURLToPath(new URL(`./probe-main${import.meta.url.slice(-3)}`, import.meta.url))
-/** The probe keeps no data between two looks. */
+/** The probe keeps no data between two polls. */
 const SMALL_HEAP = ['--max-semi-space-size=1', '--max-old-space-size=64']
 
 export type ProbeSource = NvmlSource | { readonly amdRoot: string }
@@ -16,7 +16,7 @@ export class ProbeProcess {
   /** Never rejects. */
   readonly ended: Promise<void>
   private readonly child: ChildProcess
-  private answer: ((look: DriverLook) => void) | undefined
+  private answer: ((sample: DriverSample) => void) | undefined
   private lastWords = ''
   private wasKilled = false
 
@@ -43,8 +43,8 @@ export class ProbeProcess {
   }
 
   /** Never rejects. If the probe ends or does not answer in time, the result is `silent`. */
-  async ask(answerMsMax: number, isForProof: boolean): Promise<DriverLook> {
-    const { promise, resolve } = Promise.withResolvers<DriverLook>()
+  async ask(answerMsMax: number, isForProof: boolean): Promise<DriverSample> {
+    const { promise, resolve } = Promise.withResolvers<DriverSample>()
     this.answer = resolve
     const overdue = setTimeout(
       () => resolve({ state: 'silent', reason: `no answer within ${answerMsMax} ms` }),
@@ -52,10 +52,10 @@ export class ProbeProcess {
     )
     // A failure means that the process has ended, which `close` reports.
     this.child.send(isForProof ? 'proof' : 'look', () => undefined)
-    const look = await promise
+    const sample = await promise
     clearTimeout(overdue)
     this.answer = undefined
-    return look
+    return sample
   }
 
   /** Kills the probe. It can no longer keep this process alive, even if the kernel cannot end it. */
@@ -68,9 +68,9 @@ export class ProbeProcess {
   }
 }
 
-function received(message: unknown): DriverLook {
+function received(message: unknown): DriverSample {
   try {
-    return conform(driverLookSchema, message, 'answer of the GPU probe')
+    return conform(driverSampleSchema, message, 'answer of the GPU probe')
   } catch (thrown) {
     return { state: 'silent', reason: toCodedError(thrown).message.slice(0, LIMITS.gpuTextCharsMax) }
   }

@@ -33,7 +33,7 @@ export function bootstrapHandler(
     if (await mesh.isUsed(key)) throw new Refused(refusals.used)
     if (expiresUnixMs !== undefined && clock.wall() > expiresUnixMs) throw new Refused(refusals.expired)
     if (!timingSafeEqual(sha256(trimmed(given)), sha256(bootstrapToken))) {
-      wrongTokens.note('bootstrap', client)
+      wrongTokens.track('bootstrap', client)
       throw new Refused(refusals.wrongToken)
     }
     const { mesh: meshToken } = tokens

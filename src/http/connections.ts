@@ -28,7 +28,7 @@ export class Connections {
         this.open -= 1
         this.waiting.delete(end)
       })
-      if (this.open > this.connectionsMax) this.makeRoom()
+      if (this.open > this.connectionsMax) this.makeSpace()
     })
   }
 
@@ -42,7 +42,7 @@ export class Connections {
     if (!socket.destroyed) this.waiting.set(clientEnd(socket), socket)
   }
 
-  private makeRoom(): void {
+  private makeSpace(): void {
     const [longest] = this.waiting.values()
     longest?.destroy()
   }

@@ -17,7 +17,7 @@ export interface Call {
    * Reads the body. Call it once.
    *
    * @returns `too-long` when the body exceeds `bytesMax`.
-   * @throws Refused 503 when the bodies of other requests take all the room.
+   * @throws Refused 503 when the bodies of other requests take all the space.
    */
   body(bytesMax: number): Promise<Buffer | 'too-long'>
 }

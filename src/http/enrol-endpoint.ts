@@ -51,7 +51,7 @@ export function enrolEndpoint(parts: {
         return jsonReply(z.encode(route.answer, await inTime(enrol(body, remoteAddress))))
       } catch (cause) {
         const wrongProof = cause instanceof CodedError && cause.code === 'enrol.wrong_proof'
-        if (wrongProof) wrongProofs.note(inviteId, client)
+        if (wrongProof) wrongProofs.track(inviteId, client)
         throw cause
       }
     },

@@ -6,7 +6,7 @@ import { isLoopback } from '../base/values/index.ts'
 import type { RouteName } from '../contract/index.ts'
 import { refuseToShadow } from '../os/index.ts'
 import { Authentication, isProtected } from './authentication.ts'
-import { ByteRoom } from './byte-room.ts'
+import { ByteBudget } from './byte-budget.ts'
 import { Connections } from './connections.ts'
 import { endpointsOf, type LegacyParts } from './endpoints.ts'
 import type { EnrolHandler } from './enrol-endpoint.ts'
@@ -82,7 +82,7 @@ class HttpFacade implements Facade {
   private readonly parts: FacadeParts
   /** By address. */
   private readonly running = new Map<string, Running>()
-  private readonly shared: Pick<ListenerParts, 'authentication' | 'rateLimit' | 'room' | 'connections'>
+  private readonly shared: Pick<ListenerParts, 'authentication' | 'rateLimit' | 'budget' | 'connections'>
 
   constructor(parts: FacadeParts) {
     this.parts = parts
@@ -90,7 +90,7 @@ class HttpFacade implements Facade {
     this.shared = {
       authentication: legacy && new Authentication({ ...legacy, clock, isOwnAccount, mayBeGuest }),
       rateLimit: rate && new RateLimit(clock, rate, LIMITS.facadeClientsMax),
-      room: new ByteRoom(LIMITS.facadeBodiesBytesMax),
+      budget: new ByteBudget(LIMITS.facadeBodiesBytesMax),
       connections: new Connections(),
     }
   }
@@ -152,7 +152,7 @@ class HttpFacade implements Facade {
 
 const LOOPBACK_URL = /^https?:\/\/(127\.|\[::1\])/
 
-/** An invite has room for few URLs, and one interface can have more IPv6 addresses than that. */
+/** An invite has space for few URLs, and one interface can have more IPv6 addresses than that. */
 const rankOf = (url: string): number => (LOOPBACK_URL.test(url) ? 2 : Number(url.includes('[')))
 
 async function stop({ server, listener }: Running): Promise<void> {

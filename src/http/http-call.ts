@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { REFUSALS } from '../contract/index.ts'
-import type { ByteRoom } from './byte-room.ts'
+import type { ByteBudget } from './byte-budget.ts'
 import { CALLERS, type Caller } from './caller.ts'
 import type { Connections } from './connections.ts'
 import type { Call } from './endpoint.ts'
@@ -13,7 +13,7 @@ import { readBody } from './request-body.ts'
 class ClientGone extends Error {}
 
 interface CallParts {
-  readonly room: ByteRoom
+  readonly budget: ByteBudget
   readonly connections: Connections
   readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
 }
@@ -65,7 +65,7 @@ export class HttpCall implements Call {
     if (Number(this.request.headers['content-length'] ?? 0) > bytesMax) return 'too-long'
     if (this.isBodyHeldBack) this.response.writeContinue()
     this.isBodyHeldBack = false
-    const body = await readBody(this.request, bytesMax, this.parts.room)
+    const body = await readBody(this.request, bytesMax, this.parts.budget)
     if (body === 'gone') throw new ClientGone()
     if (body === 'no-room') throw new Refused(REFUSALS.notNow)
     if (body === 'too-long') return body
@@ -75,14 +75,14 @@ export class HttpCall implements Call {
   }
 
   /**
-   * Gives back the room that the request took.
+   * Gives back the space that the request took.
    *
    * @returns whether the connection has to be closed. That is so if the client was never asked for its body: it may
    *   still send it, and the body would
    *   be read as the next request.
    */
   end(): boolean {
-    this.parts.room.giveBack(this.heldBytes)
+    this.parts.budget.giveBack(this.heldBytes)
     this.parts.connections.idle(this.request.socket)
     return this.isBodyHeldBack
   }

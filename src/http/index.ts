@@ -6,7 +6,7 @@
 export { auditedEnrol } from './audited-handlers.ts'
 export { type Credentials, type FacadeSecrets, isProtected } from './authentication.ts'
 export { blake3Hex } from './blake3.ts'
-export { ByteRoom } from './byte-room.ts'
+export { ByteBudget } from './byte-budget.ts'
 export { Connections } from './connections.ts'
 export type { LegacyOptions } from './endpoints.ts'
 export type { EnrolHandler } from './enrol-endpoint.ts'

@@ -140,13 +140,13 @@ class JsonReader {
         this.value(undefined)
         continue
       }
-      if (seen.has(name)) this.note(`duplicate field \`${name}\``)
+      if (seen.has(name)) this.track(`duplicate field \`${name}\``)
       seen.add(name)
       const value = this.field(name, field)
       if (value !== null) result[name] = value
     }
     for (const [name, { presence, default: value }] of fields ?? []) {
-      if (presence === 'required' && !seen.has(name)) this.note(`missing field \`${name}\``)
+      if (presence === 'required' && !seen.has(name)) this.track(`missing field \`${name}\``)
       else if (presence === 'defaulted') result[name] ??= value
     }
     return result
@@ -216,7 +216,7 @@ class JsonReader {
 
   private fittingText(shape: Shape | undefined): string {
     const value = this.string()
-    if (shape?.kind === 'word' && !shape.words.includes(value)) this.note('unknown variant')
+    if (shape?.kind === 'word' && !shape.words.includes(value)) this.track('unknown variant')
     else if (shape?.kind !== 'word') this.expect(shape, 'text')
     return value
   }
@@ -269,10 +269,10 @@ class JsonReader {
   }
 
   private mismatch(shape: Shape, got: string): void {
-    this.note(`invalid type: ${got}, expected ${EXPECTED[shape.kind]}`)
+    this.track(`invalid type: ${got}, expected ${EXPECTED[shape.kind]}`)
   }
 
-  private note(what: string): void {
+  private track(what: string): void {
     if (this.misfit !== undefined) return
     const path = this.path.length === 0 ? '' : `${this.path.join('.')}: `
     this.misfit = `${path}${what} ${place(this.text, this.at)}`

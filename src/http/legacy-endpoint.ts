@@ -38,7 +38,7 @@ export function legacyEndpoint(
   handler: (request: never, call: Call) => Promise<unknown>,
   { bodyBytesMax, logger }: EndpointParts,
 ): Endpoint {
-  // Requests without credentials have a small limit. Otherwise strangers could take all the room for bodies.
+  // Requests without credentials have a small limit. Otherwise strangers could take all the space for bodies.
   const bytesMax = route.group === 'open' ? LIMITS.enrolRequestBytesMax : bodyBytesMax
   return {
     method: route.method,

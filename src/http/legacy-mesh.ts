@@ -111,7 +111,7 @@ export interface LegacyMesh {
   /** The leases in the order of their grants. */
   leases(): Promise<readonly ExecLease[]>
   /**
-   * The lease of a legacy client ends at once, that of a machine of the mesh when the machine is quiet. @throws
+   * The lease of a legacy client ends at once, that of a machine of the mesh when the machine has terminated its work. @throws
    * CodedError `lease.unknown`
    */
   revoke(leaseId: string): Promise<void>

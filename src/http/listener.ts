@@ -12,7 +12,7 @@ import type { Socket } from 'node:net'
 import type { CodedError, Logger } from '../base/index.ts'
 import { FEATURES, REFUSALS, type RouteName } from '../contract/index.ts'
 import type { Authentication } from './authentication.ts'
-import type { ByteRoom } from './byte-room.ts'
+import type { ByteBudget } from './byte-budget.ts'
 import type { Connections } from './connections.ts'
 import type { Endpoint } from './endpoint.ts'
 import { HttpCall } from './http-call.ts'
@@ -26,7 +26,7 @@ export interface ListenerParts {
   readonly authentication: Authentication | undefined
   /** `undefined` when there is no rate limit. */
   readonly rateLimit: RateLimit | undefined
-  readonly room: ByteRoom
+  readonly budget: ByteBudget
   readonly connections: Connections
   readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
   /** Why this machine does not serve the route. */
@@ -38,7 +38,7 @@ export interface ListenerParts {
 const REQUEST_ID = 'x-request-id'
 /** Node accepts other characters in a header that it receives, but refuses to send them. */
 const HEADER_TEXT = /^[\t\x20-\x7e\x80-\xff]*$/
-/** Answers of at least this size count against the room for bodies until the client has read them. */
+/** Answers of at least this size count against the space for bodies until the client has read them. */
 const LARGE_ANSWER_CHARS = 64 * 1024
 
 export class Listener {
@@ -65,7 +65,7 @@ export class Listener {
     const isLast = call.end() || this.isClosing
     if (reply === undefined) return
     const id = requestId(request)
-    send(response, this.withinRoom(reply, response), id, isLast)
+    send(response, this.withinSpace(reply, response), id, isLast)
     // Logs the path of the route, because the path of the request may contain anything.
     const { status } = reply
     this.parts.logger.debug({ requestId: id, path: endpoint?.path ?? 'unknown', status }, 'http request')
@@ -101,12 +101,12 @@ export class Listener {
     }
   }
 
-  /** Reserves room for a large answer until the client has read it. */
-  private withinRoom(reply: Reply, response: ServerResponse): Reply {
+  /** Reserves space for a large answer until the client has read it. */
+  private withinSpace(reply: Reply, response: ServerResponse): Reply {
     const chars = reply.body?.length ?? 0
     if (chars < LARGE_ANSWER_CHARS) return reply
-    if (!this.parts.room.take(chars)) return refusalReply(REFUSALS.notNow)
-    response.once('close', () => this.parts.room.giveBack(chars))
+    if (!this.parts.budget.take(chars)) return refusalReply(REFUSALS.notNow)
+    response.once('close', () => this.parts.budget.giveBack(chars))
     return reply
   }
 }

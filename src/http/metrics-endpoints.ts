@@ -1,5 +1,5 @@
 /**
- * The two routes for Prometheus. A program on this machine needs no token, and any other one does: the figures name
+ * The two routes for Prometheus. A program on this machine needs no token, and any other one does: the metrics name
  * tasks and machines.
  */
 import { type Clock, type Logger, toCodedError } from '../base/index.ts'

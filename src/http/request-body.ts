@@ -5,19 +5,19 @@
  */
 import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
-import type { ByteRoom } from './byte-room.ts'
+import type { ByteBudget } from './byte-budget.ts'
 
 /**
- * `too-long`: longer than the route accepts; `no-room`: other bodies take all the room; `gone`: the client has
+ * `too-long`: longer than the route accepts; `no-room`: other bodies take all the space; `gone`: the client has
  * disconnected.
  */
 type Unread = 'too-long' | 'no-room' | 'gone'
 
-/** Reads a body. The caller has to give its room back. */
+/** Reads a body. The caller has to give its space back. */
 export function readBody(
   request: IncomingMessage,
   bytesMax: number,
-  room: ByteRoom,
+  budget: ByteBudget,
 ): Promise<Buffer | Unread> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = []
@@ -25,13 +25,13 @@ export function readBody(
     let isSettled = false
     const refuse = (why: Unread): void => {
       isSettled = true
-      room.giveBack(bytes)
+      budget.giveBack(bytes)
       resolve(why)
     }
     request.on('data', (chunk: Buffer) => {
       if (isSettled) return
       if (bytes + chunk.length > bytesMax) return refuse('too-long')
-      if (!room.take(chunk.length)) return refuse('no-room')
+      if (!budget.take(chunk.length)) return refuse('no-room')
       bytes += chunk.length
       chunks.push(chunk)
     })

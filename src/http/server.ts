@@ -13,7 +13,7 @@ export const TIME_LIMITS: ServerOptions = {
   headersTimeout: LIMITS.facadeHeadersMsMax,
   requestTimeout: LIMITS.facadeRequestMsMax,
   keepAliveTimeout: LIMITS.facadeIdleMsMax,
-  connectionsCheckingInterval: LIMITS.facadeLookMs,
+  connectionsCheckingInterval: LIMITS.facadePollMs,
 }
 
 const OPTIONS: ServerOptions = {

@@ -6,7 +6,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import type { Server } from 'node:http'
 import { createSecureContext, Server as SecureServer, type SecureVersion } from 'node:tls'
-import { type Clock, CodedError, fileTrouble, type Logger } from '../base/index.ts'
+import { type Clock, CodedError, describeFileError, type Logger } from '../base/index.ts'
 
 export interface TlsFiles {
   /** PEM, including the intermediate certificates. */
@@ -15,7 +15,7 @@ export interface TlsFiles {
   readonly minVersion: SecureVersion
 }
 
-const LOOK_AGAIN_MS = 10_000
+const POLL_AGAIN_MS = 10_000
 
 interface TlsOptions {
   readonly cert: Buffer
@@ -29,14 +29,14 @@ export class Certificate {
   private readonly clock: Clock
   private readonly logger: Logger
   private changedAt: string
-  private lookedAtMs: number
+  private polledAtMs: number
 
   /** @throws CodedError `config.invalid` when a file is missing, or the files do not belong together. */
   constructor(files: TlsFiles, { clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
     this.files = files
     this.clock = clock
     this.logger = logger
-    this.lookedAtMs = clock.now()
+    this.polledAtMs = clock.now()
     this.changedAt = changeOf(files)
     this.options = read(files)
   }
@@ -48,8 +48,8 @@ export class Certificate {
   keepFresh(server: Server): void {
     server.on('connection', () => {
       const now = this.clock.now()
-      if (now - this.lookedAtMs < LOOK_AGAIN_MS || !(server instanceof SecureServer)) return
-      this.lookedAtMs = now
+      if (now - this.polledAtMs < POLL_AGAIN_MS || !(server instanceof SecureServer)) return
+      this.polledAtMs = now
       try {
         const changedAt = changeOf(this.files)
         if (changedAt === this.changedAt) return
@@ -88,8 +88,8 @@ const OPENSSL_WORDS: Readonly<Record<string, string>> = {
 }
 
 function unusable({ certificate, key }: TlsFiles, cause: unknown): CodedError {
-  const trouble = fileTrouble(cause)
-  const source = OPENSSL_WORDS[trouble] ?? trouble
+  const problem = describeFileError(cause)
+  const source = OPENSSL_WORDS[problem] ?? problem
   const accepts = 'a certificate and its key, in PEM files that this user can read'
   return new CodedError(
     'config.invalid',

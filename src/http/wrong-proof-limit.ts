@@ -26,7 +26,7 @@ export class WrongProofLimit {
     return count !== undefined && count.wrong >= LIMITS.enrolWrongProofsMax
   }
 
-  note(inviteId: string, address: string): void {
+  track(inviteId: string, address: string): void {
     const key = `${inviteId} ${address}`
     const count = this.current(key)
     if (count !== undefined) {

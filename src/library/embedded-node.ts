@@ -188,7 +188,7 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
 }
 
 /** Records travel within a heartbeat, and a poll costs nothing. */
-const PROVIDERS_LOOK_MS = 50
+const PROVIDERS_POLL_MS = 50
 
 class RunningEmbeddedNode implements EmbeddedNode {
   readonly nodeId: NodeId
@@ -220,7 +220,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
     const call =
       asked.on === undefined
         ? asked
-        : { ...asked, on: nameAmong(asked.on, this.running.book.names()) ?? asked.on }
+        : { ...asked, on: nameAmong(asked.on, this.running.registry.names()) ?? asked.on }
     const { node, stopped } = this.running
     const { onOutput } = call
     const reader = async (event: RunEvent): Promise<void> => {
@@ -258,7 +258,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
           what: `finding a node with function ${name}`,
           ms: timeoutMs,
         })
-      await pause(PROVIDERS_LOOK_MS)
+      await pause(PROVIDERS_POLL_MS)
     }
   }
 
@@ -291,11 +291,11 @@ class RunningEmbeddedNode implements EmbeddedNode {
   }
 
   private taskOf(call: FunctionCall | CommandCall): NewTask {
-    const { config, book, functions, node } = this.running
+    const { config, registry, functions, node } = this.running
     const refusal = node.rights.refusalHere(CORE_CALLS.run.roles)
     if (refusal !== undefined) throw refusal
     if (config.witness) throw new CodedError('node.witness')
-    checkRequestedNode(call.on, book.names())
+    checkRequestedNode(call.on, registry.names())
     const demand = checkedDemand(call.demand)
     const mayRunHere = 'command' in call || functions.has(call.function)
     return {

@@ -68,7 +68,7 @@ export class SubmittedMeshTask implements MeshTask<never> {
     let told: TaskChange | undefined
     for (;;) {
       // Asked for before the state is read, so that a later change settles it.
-      const news = this.submission.news()
+      const nextChange = this.submission.nextChange()
       const { isSettled } = this.submission
       const { history } = this.submission.task.record
       for (const change of history.slice(told === undefined ? 0 : placeAfter(told, history))) {
@@ -76,14 +76,14 @@ export class SubmittedMeshTask implements MeshTask<never> {
         yield change
       }
       if (isSettled) return
-      await this.unlessGone(news)
+      await this.unlessGone(nextChange)
     }
   }
 
   async *output(): AsyncIterable<OutputPiece> {
     const log = await this.submission.output.open()
     for (let at = 0; ; ) {
-      const news = this.submission.news()
+      const nextChange = this.submission.nextChange()
       const { isSettled } = this.submission
       const pieces = await log.read(at, LIMITS.outputReadBytesMax)
       for (const piece of pieces) {
@@ -92,7 +92,7 @@ export class SubmittedMeshTask implements MeshTask<never> {
       }
       if (pieces.length > 0) continue
       if (isSettled) return
-      await this.unlessGone(news)
+      await this.unlessGone(nextChange)
     }
   }
 

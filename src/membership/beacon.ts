@@ -10,7 +10,7 @@
  * by an accusation of a new incarnation.
  *
  * To refute an accusation (SWIM §4.2) the node takes an incarnation above the accused one. If it never had the accused
- * incarnation, it has forgotten a life, because its disk is older than the mesh's memory. It then takes a later life,
+ * incarnation, it has forgotten a generation, because its disk is older than the mesh's memory. It then takes a later generation,
  * so that records of the forgotten one do not count as newer.
  */
 import {
@@ -25,7 +25,7 @@ import {
 import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
 import type { Heartbeat } from './gossip.ts'
-import { firstIncarnation, isPlausible, lifeOf } from './incarnation.ts'
+import { firstIncarnation, generationOf, isPlausible } from './incarnation.ts'
 import type { Fact } from './member.ts'
 import type { NodeRecord } from './node-record.ts'
 import { heartbeatIntervalMs } from './options.ts'
@@ -49,7 +49,7 @@ export class Beacon {
   /** This node's present record. The published one, with version and signature, is in this node's row of the table. */
   record: NodeRecord | undefined
   private sequence = 0
-  /** The present record has not been signed and published yet, or not in this life. */
+  /** The present record has not been signed and published yet, or not in this generation. */
   private isRecordNew = false
   /** The record changed in more than counters, so the other nodes should learn of it at once. */
   private isRecordPressing = false
@@ -127,12 +127,12 @@ export class Beacon {
 
   private rise(above: Incarnation): void {
     const own = this.table.self.incarnation
-    const next = above > own ? firstIncarnation(lifeOf(above) + 1) : incarnation(above + 1)
-    const isNewLife = lifeOf(next) > lifeOf(own)
-    // This effect comes first, so that the driver writes the new life to disk before anything is sent.
-    if (isNewLife) this.context.emit({ type: 'life', life: lifeOf(next) })
+    const next = above > own ? firstIncarnation(generationOf(above) + 1) : incarnation(above + 1)
+    const isNewGeneration = generationOf(next) > generationOf(own)
+    // This effect comes first, so that the driver writes the new generation to disk before anything is sent.
+    if (isNewGeneration) this.context.emit({ type: 'life', life: generationOf(next) })
     this.appear(next)
-    if (isNewLife) {
+    if (isNewGeneration) {
       this.sequence = 0
       this.isRecordNew = this.record !== undefined
       this.isRecordPressing = this.isRecordNew
@@ -152,14 +152,14 @@ export class Beacon {
       this.usedUntil = bootMs(Math.max(now, this.usedUntil) + this.intervalMs * PROMPT_PART)
     this.sequence += 1
     this.lastBeatAt = now
-    const news = this.news()
+    const changes = this.changes()
     const { incarnation, recordVersion } = table.self
     const message: Heartbeat = {
       type: 'heartbeat',
       incarnation,
       sequence: this.sequence,
       recordVersion,
-      ...news,
+      ...changes,
     }
     this.isRefuting = false
     if (now >= this.greetFrom) this.greetingsLeft = Math.max(0, this.greetingsLeft - 1)
@@ -169,7 +169,7 @@ export class Beacon {
   }
 
   /** The part of the record that goes with the heartbeat: all of it, its change, or nothing. */
-  private news(): Pick<Heartbeat, 'record' | 'change'> {
+  private changes(): Pick<Heartbeat, 'record' | 'change'> {
     const before = this.table.self.record
     const record = this.isRecordNew ? this.signed() : before
     this.isRecordNew = false
@@ -187,7 +187,7 @@ export class Beacon {
   private signed(): SignedRecord | undefined {
     const { self } = this.table
     if (this.record === undefined) return undefined
-    const life = lifeOf(self.incarnation)
+    const life = generationOf(self.incarnation)
     const version = self.recordVersion + 1
     const record = { ...this.record, record_version: version }
     const statement = recordStatement(self.peer, life, version, record)

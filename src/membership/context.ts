@@ -43,7 +43,7 @@ export class Context {
   }
 
   /** How patiently a member is probed and suspected. */
-  patienceWith({ isFar, busyUntil }: Pick<Member, 'isFar' | 'busyUntil'>): MembershipOptions {
+  timeoutWith({ isFar, busyUntil }: Pick<Member, 'isFar' | 'busyUntil'>): MembershipOptions {
     return this.optionsFor(isFar || this.now < (busyUntil ?? 0))
   }
 

@@ -100,8 +100,8 @@ export type MembershipEffect =
   /** A new record arrived, which may name better addresses. */
   | { readonly type: 'record'; readonly peer: PeerId; readonly record: NodeRecord }
   /**
-   * The mesh knows this node under a later life, because its disk is older than the mesh's memory. The core has taken a
-   * life above that. It must be on disk before any later effect is carried out.
+   * The mesh knows this node under a later generation, because its disk is older than the mesh's memory. The core has taken a
+   * generation above that. It must be on disk before any later effect is carried out.
    */
   | { readonly type: 'life'; readonly life: number }
   | MemberChanged
@@ -115,7 +115,7 @@ export interface MemberView {
   /** 0 while `unseen`. */
   readonly incarnation: Incarnation
   readonly record: NodeRecord | undefined
-  /** The last sign of life that reached this node; for this node itself, the time of the last call. */
+  /** The last contact that reached this node; for this node itself, the time of the last call. */
   readonly lastSeen: BootMs | undefined
   /**
    * Smoothed round trip of this node's own probes, and its variation (RFC 6298); `undefined` before the first answer.

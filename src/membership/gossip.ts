@@ -24,7 +24,7 @@ const recordChangeSchema = z.object({
 const heartbeatSchema = z.object({
   type: z.literal('heartbeat'),
   incarnation: incarnationSchema,
-  /** Rises with each heartbeat of a life, from 1. */
+  /** Rises with each heartbeat of a generation, from 1. */
   sequence: z.number().int().min(1),
   /**
    * Version of the sender's newest record; 0 while it has none. A node that lacks this version asks for it (`want`).

@@ -1,11 +1,11 @@
 /**
- * Handles news about other members, from themselves (directly or by gossip) and from each other. It counts impossible
+ * Handles updates about other members, from themselves (directly or by gossip) and from each other. It counts impossible
  * messages and passes the rest to the table, the records or the suspicions.
  */
 import type { Incarnation, PeerId } from '../base/index.ts'
 import type { Context } from './context.ts'
 import type { Evidence, Heartbeat, Leave } from './gossip.ts'
-import { isPlausible, lifeOf } from './incarnation.ts'
+import { generationOf, isPlausible } from './incarnation.ts'
 import { linkHeard } from './link-faults.ts'
 import type { Member } from './member.ts'
 import type { Records } from './records.ts'
@@ -51,7 +51,7 @@ export class Hearing {
     }
     member.sequence = sequence
     member.lastSeen = this.context.now
-    if (member.isThere) member.newsAt = this.context.now
+    if (member.isThere) member.updateAt = this.context.now
     if (recordVersion > member.recordVersion && member.isThere) this.askForRecord(member)
     this.tellOfDoubt(member)
   }
@@ -90,7 +90,8 @@ export class Hearing {
       this.context.ignored.stale += 1
       return false
     }
-    const isRefuting = member.incarnation > 0 && lifeOf(incarnation) === lifeOf(member.incarnation)
+    const isRefuting =
+      member.incarnation > 0 && generationOf(incarnation) === generationOf(member.incarnation)
     this.table.learn(member, { incarnation, status: 'alive' }, isRefuting ? 'refuted' : 'heartbeat')
     return true
   }

@@ -4,6 +4,7 @@
  * out. Read `member.ts` first, then `suspicions.ts`.
  */
 
+export { type AdminState, type Blocker, blockerOf, endOf, isDrainOver, isFrozen } from './admin-state.ts'
 export { ClockCheck, type ClockSample } from './clock-check.ts'
 export type {
   LinkFault,
@@ -16,7 +17,7 @@ export type {
 } from './events.ts'
 export { type Expulsion, judgeExpulsions } from './expulsions.ts'
 export { decodeGossip, encodeGossip, type GossipMessage } from './gossip.ts'
-export { lifeOf } from './incarnation.ts'
+export { generationOf } from './incarnation.ts'
 export { Membership } from './membership.ts'
 export { hasUnreliableClock, knowsFeature, type NodeRecord, nodeRecordSchema } from './node-record.ts'
 export { MEMBERSHIP_PRESETS, type MembershipOptions, membershipTimings } from './options.ts'
@@ -32,7 +33,6 @@ export {
   type SignedOrder,
   signedOrderSchema,
 } from './order.ts'
-export { OrderBook, type OrderRow } from './order-book.ts'
 export type { OrdersGossip } from './order-gossip.ts'
-export { endOf, isDrainOver, isFrozen, type Obstacle, obstacleOf, type Standing } from './order-standing.ts'
+export { type OrderRow, OrderTable } from './order-table.ts'
 export { decodeStreamMessage, encodeStreamMessage, type StreamMessage } from './stream-messages.ts'

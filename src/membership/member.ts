@@ -62,10 +62,10 @@ export class Member {
   hasClosed = false
   /** The time of its last message on a stream. */
   heardAt: BootMs | undefined
-  /** The time of its own last sign of life, gossip included. */
+  /** The time of its own last contact, gossip included. */
   lastSeen: BootMs | undefined
   /** When this node last learnt, from any source, that the member is alive. */
-  newsAt: BootMs | undefined
+  updateAt: BootMs | undefined
   /** The number of its newest heartbeat. */
   sequence = 0
   /** The number of its last ping to this node. */

@@ -35,7 +35,7 @@ import { Table } from './table.ts'
 
 interface MembershipInit {
   readonly self: PeerId
-  /** Higher than in any earlier life of this node; the driver keeps it on disk. At least 1. */
+  /** Higher than in any earlier generation of this node; the driver keeps it on disk. At least 1. */
   readonly life: number
   readonly options: MembershipOptions
   /** The same for members that are far away. When absent, `options`. */

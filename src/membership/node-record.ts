@@ -101,7 +101,7 @@ const gpuSchema = z.looseObject({
    * - `foreign`: a program outside the mesh uses it, and the machine's owner takes precedence.
    * - `quarantined`: there is evidence of a fault. `probation`: there was such evidence until recently; the device
    *   takes tasks again, but after the free ones.
-   * - `withheld`: it is not proven quiet after a task.
+   * - `withheld`: it is not proven released after a task.
    */
   state: z
     .enum(['free', 'leased', 'shared', 'foreign', 'quarantined', 'probation', 'withheld'])
@@ -194,7 +194,7 @@ export const nodeRecordSchema = z
     needs_leases: flag,
     /** Why leases cannot rely on the owner's boot clock: `wsl`, `unreliable` by its setting, or it was seen `behind` or `ahead`. */
     unreliable_clock: text,
-    /** The machine sleeps and travels, so its absence is no news. */
+    /** The machine sleeps and travels, so its absence is normal. */
     laptop: flag,
     /** The owner has rules. `hear` lists the types of events that they need, each with the time in ms that a task must have run. */
     rules: z.looseObject({ hear: z.record(z.string(), z.number()), muted: flag }).nullish(),
@@ -224,7 +224,7 @@ export const nodeRecordSchema = z
     /** The same two for AMD's GPUs, with an architecture such as `gfx1030` in `compute`. Older nodes take all of `gpus` for NVIDIA's. */
     amd_gpus: z.array(gpuSchema).max(LIMITS.gpuDevicesMax).readonly().nullish(),
     amd_gpu_free_mib: z.array(z.number().int().nonnegative()).max(LIMITS.gpuDevicesMax).readonly().nullish(),
-    /** How much more the owner can take of files that go along with tasks. It is measured and rounded, so that it seldom changes. */
+    /** How much more the owner can take of files that are uploaded with tasks. It is measured and rounded, so that it seldom changes. */
     files_room_bytes: count,
     /** Reasons why the owner cannot enforce limits of commands; empty when it can. Missing means that its version knows no limits. */
     limit_obstacles: texts,

@@ -118,7 +118,7 @@ export interface MembershipOptions {
   readonly heartbeatPerMemberMs: number
   /**
    * The interval at which a random neighbour is asked for its hash, times 1 + log2(N ÷ `fullMeshMax`). It limits how
-   * long news that gossip lost stays unknown.
+   * long an update that gossip lost stays unknown.
    */
   readonly syncIntervalMs: number
   /**
@@ -203,7 +203,7 @@ export const MEMBERSHIP_PRESETS = {
   },
 } as const satisfies Record<string, MembershipOptions>
 
-/** A preset for near machines, with the patience for those that are far away: that of `wan`. */
+/** A preset for near machines, with the timeouts for those that are far away: that of `wan`. */
 export const membershipTimings = (
   preset: keyof typeof MEMBERSHIP_PRESETS,
 ): { readonly options: MembershipOptions; readonly farOptions: MembershipOptions } => ({

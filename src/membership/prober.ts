@@ -9,12 +9,12 @@
  * A member that is suspected, or that has just connected or disconnected, is also probed out of turn. There is never more than
  * one probe of a member at a time. `suspicions.ts` decides what the result means for the member.
  *
- * A late answer to a failed probe still counts as a sign of life, through `Hearing.directly`.
+ * A late answer to a failed probe still counts as contact, through `Hearing.directly`.
  */
 import { bootMs } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
-import { firstIncarnation, lifeOf } from './incarnation.ts'
+import { firstIncarnation, generationOf } from './incarnation.ts'
 import type { Member } from './member.ts'
 import { Probe } from './probe.ts'
 import { RoundTrip } from './rtt.ts'
@@ -101,7 +101,7 @@ export class Prober {
   private arm(member: Member, probe: Probe): number {
     const { context } = this
     const { factor } = context.health
-    const { closedProbeMs, probePeriodMs } = context.patienceWith(member)
+    const { closedProbeMs, probePeriodMs } = context.timeoutWith(member)
     const timeoutMs = this.timeoutMs(member)
     const lengthMs = (probe.isHurried ? Math.max(closedProbeMs, timeoutMs) : probePeriodMs) * factor
     probe.factor = factor
@@ -142,7 +142,8 @@ export class Prober {
     const sampleMs = context.now - sentAt
     if (member.roundTrip === undefined) member.roundTrip = new RoundTrip(sampleMs)
     else member.roundTrip.add(sampleMs)
-    if (member.incarnation === firstIncarnation(lifeOf(member.incarnation))) member.busyUntil = undefined
+    if (member.incarnation === firstIncarnation(generationOf(member.incarnation)))
+      member.busyUntil = undefined
     const score = Math.floor((sampleMs - member.roundTrip.leastMs) / context.optionsFor(member.isFar).lateMs)
     if (score > 0) context.health.worsenTo(score)
     else if (isInTurn) context.health.improve()
@@ -187,7 +188,7 @@ export class Prober {
     const { context } = this
     context.after(this.turn, context.options.probePeriodMs * context.health.factor)
     let isShared = false
-    for (let looks = this.rotation.length; looks > 0; looks -= 1) {
+    for (let polls = this.rotation.length; polls > 0; polls -= 1) {
       if (this.next >= this.rotation.length) {
         shuffle(this.rotation, context)
         this.next = 0
@@ -203,7 +204,7 @@ export class Prober {
   }
 
   private timeoutMs(member: Member): number {
-    const { probeTimeoutMsMin, probeTimeoutMsMax } = this.context.patienceWith(member)
+    const { probeTimeoutMsMin, probeTimeoutMsMax } = this.context.timeoutWith(member)
     return Math.min(
       Math.max(member.roundTrip?.timeoutMs ?? probeTimeoutMsMax, probeTimeoutMsMin),
       probeTimeoutMsMax,

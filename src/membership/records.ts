@@ -1,13 +1,13 @@
 /**
  * Accepts the records that members publish about themselves, and passes them on. A record comes from its author by
  * gossip, or from any node by anti-entropy. In both cases the author's signature is required, so no node can divert
- * tasks or connections that are meant for another one. A record belongs to one life of its author, and the newest
+ * tasks or connections that are meant for another one. A record belongs to one generation of its author, and the newest
  * version is kept.
  */
 import { CodedError, LIMITS, type PeerId } from '../base/index.ts'
 import type { Context } from './context.ts'
 import type { RecordChange } from './gossip.ts'
-import { lifeOf } from './incarnation.ts'
+import { generationOf } from './incarnation.ts'
 import type { Member } from './member.ts'
 import { applyChange } from './record-change.ts'
 import { recordStatement, type SignedRecord } from './signed-record.ts'
@@ -36,7 +36,7 @@ export class Records {
       ignored.own += 1
       return
     }
-    if (life !== lifeOf(member.incarnation) || version <= member.recordVersion || member.isForgotten) {
+    if (life !== generationOf(member.incarnation) || version <= member.recordVersion || member.isForgotten) {
       ignored.stale += 1
       return
     }

@@ -1,6 +1,6 @@
 /**
  * A node record with its author's signature. The signature is needed because records also come from other nodes than
- * their author (anti-entropy), and a record says where its author is dialled. It covers the author, the life, the
+ * their author (anti-entropy), and a record says where its author is dialled. It covers the author, the generation, the
  * version and the record, in the canonical encoding of `encode`. The driver signs and checks, because a core has no
  * cryptography.
  */
@@ -15,9 +15,9 @@ export const signatureSchema = bytesSchema.refine((bytes) => bytes.length === SI
 
 export const signedRecordSchema = z.object({
   peer: peerSchema,
-  /** The life of the author; see `incarnation.ts`. A new life begins without a record. */
+  /** The generation of the author; see `incarnation.ts`. A new generation begins without a record. */
   life: z.number().int().min(1),
-  /** Rises with each change within one life, from 1. */
+  /** Rises with each change within one generation, from 1. */
   version: z.number().int().min(1),
   record: nodeRecordSchema,
   signature: signatureSchema,

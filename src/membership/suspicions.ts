@@ -83,10 +83,10 @@ export class Suspicions implements ProbeOutcomes {
     if (!this.isFresh(member, incarnation))
       this.table.learn(member, { incarnation, status: 'suspect' }, 'told', by.peer)
     const suspicion = this.doubt(member)
-    const isNews = by.isThere && suspicion.accuse(by.peer, evidence)
+    const isUpdate = by.isThere && suspicion.accuse(by.peer, evidence)
     this.arm(member, suspicion)
     if (member.isNeighbour) this.prober.start(member)
-    return isNews
+    return isUpdate
   }
 
   /** `by` has waited for a refutation in vain. @returns whether that is new. */
@@ -101,7 +101,7 @@ export class Suspicions implements ProbeOutcomes {
   /** The member is dead in the table of `by`. */
   listedDead(member: Member, incarnation: Incarnation, by: Member): void {
     if (isOver(member, incarnation)) return
-    const isOld = member.newsAt === undefined || member.newsAt < this.context.backAt
+    const isOld = member.updateAt === undefined || member.updateAt < this.context.backAt
     const isKnown = incarnation === member.incarnation && !isOld && member.suspicion?.evidence === undefined
     if (isKnown) this.examine(member, incarnation, 'anti_entropy', by)
     else this.die(member, incarnation, 'anti_entropy', by.peer)
@@ -173,7 +173,7 @@ export class Suspicions implements ProbeOutcomes {
   /** If there are more witnesses than needed, each first waits a moment for the reports of the others. In SWIM no node waits. */
   private say(member: Member, suspicion: Suspicion, evidence: Evidence): void {
     const { random } = this.context
-    const options = this.context.patienceWith(member)
+    const options = this.context.timeoutWith(member)
     const crowd = Math.max(0, 1 - (suspicion.needed(options) + 1) / (suspicion.witnesses + 1))
     const spreadMs =
       SAYING_SPREAD * (evidence === 'closed' ? options.closedSuspicionMs : this.leastMs(member))
@@ -236,12 +236,12 @@ export class Suspicions implements ProbeOutcomes {
   private arm(member: Member, suspicion: Suspicion): void {
     const { agenda } = this.context
     if (mayDeclare(suspicion)) agenda.set(suspicion.timer, this.deadline(member, suspicion))
-    else agenda.set(suspicion.timer, bootMs(suspicion.since + this.lookMs(member, suspicion)))
+    else agenda.set(suspicion.timer, bootMs(suspicion.since + this.pollMs(member, suspicion)))
   }
 
   /** When a node that is not a witness probes the member itself. */
-  private lookMs(member: Member, suspicion: Suspicion): number {
-    const { fallbackTimes, suspicionMaxTimes, suspicionMs } = this.context.patienceWith(member)
+  private pollMs(member: Member, suspicion: Suspicion): number {
+    const { fallbackTimes, suspicionMaxTimes, suspicionMs } = this.context.timeoutWith(member)
     // The probes are spread over time, because a living member refutes the first one, and the other nodes hear of that.
     if (suspicion.verdict !== undefined && !member.isNeighbour) return suspicion.chance * suspicionMs
     return (fallbackTimes + suspicion.chance) * suspicionMaxTimes * this.leastMs(member)
@@ -251,12 +251,12 @@ export class Suspicions implements ProbeOutcomes {
     const { context } = this
     const isHeard = (member.lastSeen ?? 0) > suspicion.since
     const ms =
-      suspicion.timeoutMs(context.patienceWith(member), this.leastMs(member), isHeard) * context.health.factor
+      suspicion.timeoutMs(context.timeoutWith(member), this.leastMs(member), isHeard) * context.health.factor
     return bootMs(suspicion.since + ms * (1 + VERDICT_SPREAD * suspicion.chance))
   }
 
   private leastMs(member: Member): number {
-    return leastSuspicionMs(this.context.patienceWith(member), this.table.thereCount)
+    return leastSuspicionMs(this.context.timeoutWith(member), this.table.thereCount)
   }
 
   private die(member: Member, incarnation: Incarnation, cause: ChangeCause, by?: Member['peer']): void {

@@ -1,5 +1,5 @@
 /**
- * Anti-entropy: finds news that gossip lost by comparing tables, on each new connection and periodically with a random
+ * Anti-entropy: finds updates that gossip lost by comparing tables, on each new connection and periodically with a random
  * neighbour.
  *
  *     asker    sync (hash)                     usually the end, because the hashes are equal
@@ -16,7 +16,7 @@ import { LIMITS, type PeerId } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 import type { Beacon } from './beacon.ts'
 import type { Context } from './context.ts'
-import { isPlausible, lifeOf } from './incarnation.ts'
+import { generationOf, isPlausible } from './incarnation.ts'
 import { type Fact, type Member, overrules } from './member.ts'
 import { syncIntervalMs } from './options.ts'
 import type { Records } from './records.ts'
@@ -114,7 +114,7 @@ export class AntiEntropy {
     this.believe(from, member, row)
     return (
       member.isThere &&
-      lifeOf(row.incarnation) === lifeOf(member.incarnation) &&
+      generationOf(row.incarnation) === generationOf(member.incarnation) &&
       row.recordVersion > member.recordVersion
     )
   }

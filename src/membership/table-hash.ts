@@ -67,11 +67,11 @@ export function bucketOf(member: Member): number {
 function digest(member: Member, salt: number): number {
   const { incarnation } = member
   if (incarnation === 0) return 0
-  const standing = member.isThere ? 1 : member.status === 'dead' ? 2 : 3
+  const adminState = member.isThere ? 1 : member.status === 'dead' ? 2 : 3
   const words = [
     incarnation / 2 ** 32,
     incarnation % 2 ** 32,
-    standing,
+    adminState,
     member.isThere ? member.recordVersion : 0,
   ]
   return words.reduce((hash, word) => mix(hash ^ mix(word + salt)), member.hash ^ salt)

@@ -7,7 +7,7 @@ import { bootMs, type NodeId, type PeerId, present } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
 import type { ChangeCause, MemberRoster, MemberStatus } from './events.ts'
-import { lifeOf } from './incarnation.ts'
+import { generationOf } from './incarnation.ts'
 import { type Fact, Member, overrules } from './member.ts'
 import { Rings } from './neighbours.ts'
 import type { SignedRecord } from './signed-record.ts'
@@ -51,14 +51,14 @@ export class Table {
     if (!overrules(fact, member)) return false
     const from = member.isForgotten ? 'unseen' : member.status
     const wasThere = member.isThere
-    if (lifeOf(fact.incarnation) > lifeOf(member.incarnation)) startLife(member)
+    if (generationOf(fact.incarnation) > generationOf(member.incarnation)) startIncarnation(member)
     if (fact.incarnation > member.incarnation)
       member.busyUntil = bootMs(this.context.now + this.context.options.busyMs)
     if (fact.incarnation > member.incarnation || !isDoubt(fact.status)) this.endDoubt(member)
     member.incarnation = fact.incarnation
     member.status = fact.status
     member.isForgotten = false
-    if (fact.status === 'alive') member.newsAt = this.context.now
+    if (fact.status === 'alive') member.updateAt = this.context.now
     this.thereCount += Number(member.isThere) - Number(wasThere)
     if (member.isThere !== wasThere) this.areNeighboursStale = true
     this.updateTombstone(member)
@@ -102,7 +102,7 @@ export class Table {
 
   /**
    * The number of neighbours of `member` that are there and can witness for or against it. Nobody waits for machines far
-   * away to confirm what has happened nearby, because their patience is much greater. But if only one is nearby, its links may
+   * away to confirm what has happened nearby, because their timeout is much longer. But if only one is nearby, its links may
    * be at fault.
    */
   witnessesOf(member: Member): number {
@@ -192,8 +192,8 @@ export class Table {
 
 const isDoubt = (status: MemberStatus): boolean => status === 'suspect' || status === 'alive'
 
-/** Claims of an earlier life do not hold for the new one. */
-function startLife(member: Member): void {
+/** Claims of an earlier generation do not hold for the new one. */
+function startIncarnation(member: Member): void {
   member.record = undefined
   member.sequence = 0
   member.lastPing = 0

@@ -9,8 +9,8 @@ interface AddressWatchInit {
   readonly counters: Counters
   readonly addresses: () => readonly string[]
   readonly onChanged: () => void
-  /** Called at every look, after `onChanged`. */
-  readonly onLooked: () => void
+  /** Called at every poll, after `onChanged`. */
+  readonly onPolled: () => void
 }
 
 export class AddressWatch {
@@ -24,20 +24,20 @@ export class AddressWatch {
 
   start(): void {
     this.known = this.init.addresses().join()
-    this.timer = setInterval(() => this.look(), this.init.everyMs)
+    this.timer = setInterval(() => this.poll(), this.init.everyMs)
   }
 
   stop(): void {
     clearInterval(this.timer)
   }
 
-  private look(): void {
+  private poll(): void {
     const addresses = this.init.addresses().join()
     if (addresses !== this.known) {
       this.known = addresses
       this.init.counters.count('addressChanges')
       this.init.onChanged()
     }
-    this.init.onLooked()
+    this.init.onPolled()
   }
 }

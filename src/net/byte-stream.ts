@@ -69,7 +69,7 @@ export class ByteStream extends Duplex implements Writer {
     if (stream.status !== 'open') this.onClosed()
   }
 
-  /** Node calls this before it takes out what is being read, so the room is known only afterwards. */
+  /** Node calls this before it takes out what is being read, so the space is known only afterwards. */
   override _read(): void {
     queueMicrotask(() => this.grant())
   }
@@ -147,10 +147,10 @@ export class ByteStream extends Duplex implements Writer {
     if (this.otherHasEnded || this.destroyed) return
     const held = this.allowed + this.dataLeft + this.readableLength
     this.resize(held)
-    const room = this.window - held
-    if (room < this.window / 4) return
-    this.allowed += room
-    this.sendFrame('credit', room)
+    const space = this.window - held
+    if (space < this.window / 4) return
+    this.allowed += space
+    this.sendFrame('credit', space)
   }
 
   /**
@@ -183,10 +183,10 @@ export class ByteStream extends Duplex implements Writer {
     const bytes = parts.reduce((sum, { length }) => sum + length, 0)
     this.credit -= bytes
     if (chunks.length === 0) this.waiting = undefined
-    const hasRoom = this.sendFrame('data', bytes, parts)
+    const hasSpace = this.sendFrame('data', bytes, parts)
     if (chunks.length === 0) done()
     else this.shares.turns.ask(this)
-    return hasRoom ? bytes : 0
+    return hasSpace ? bytes : 0
   }
 
   /** @returns whether libp2p accepts more. */
@@ -207,13 +207,13 @@ export class ByteStream extends Duplex implements Writer {
 
 /** Removes up to `bytesMax` from the front of `chunks`. */
 function takeBytes(chunks: Uint8Array[], bytesMax: number): Uint8Array[] {
-  let room = bytesMax
+  let space = bytesMax
   for (const [at, chunk] of chunks.entries()) {
-    if (chunk.length > room) {
-      chunks[at] = chunk.subarray(room)
-      return [...chunks.splice(0, at), chunk.subarray(0, room)]
+    if (chunk.length > space) {
+      chunks[at] = chunk.subarray(space)
+      return [...chunks.splice(0, at), chunk.subarray(0, space)]
     }
-    room -= chunk.length
+    space -= chunk.length
   }
   return chunks.splice(0)
 }

@@ -128,7 +128,7 @@ export class Connector {
     if (target === undefined) return false
     const now = this.init.clock.now()
     const wantedUntil = this.wanted.get(peer) ?? now
-    if (!this.isWanted(peer) && !this.hasRoom()) {
+    if (!this.isWanted(peer) && !this.hasSpace()) {
       this.init.counters.count('demandRefused')
       return false
     }
@@ -184,16 +184,16 @@ export class Connector {
       this.schedule(target)
       return
     }
-    const hasNews = given.some((address) => !known.given.includes(address))
+    const hasUpdate = given.some((address) => !known.given.includes(address))
     known.given = given
-    if (hasNews) this.hurry(known)
+    if (hasUpdate) this.hurry(known)
   }
 
   private isWanted(peer: PeerId): boolean {
     return this.init.clock.now() < (this.wanted.get(peer) ?? 0)
   }
 
-  private hasRoom(): boolean {
+  private hasSpace(): boolean {
     const { wantedPeersMax } = this.init.settings
     if (this.wanted.size < wantedPeersMax) return true
     for (const peer of this.wanted.keys()) if (!this.isWanted(peer)) this.wanted.delete(peer)
@@ -267,11 +267,11 @@ export class Connector {
     target.lookingUp = undefined
     if (controller.signal.aborted) return
     const usable = this.usable(target.peer, found.slice(0, LIMITS.addressesMax))
-    const hasNews = usable.some(
+    const hasUpdate = usable.some(
       (address) => !target.learned.includes(address) && !target.given.includes(address),
     )
     if (usable.length > 0) target.learned = usable
-    if (hasNews) this.hurry(target)
+    if (hasUpdate) this.hurry(target)
   }
 
   /**

@@ -1,7 +1,7 @@
 /**
  * The gossip topic of the scope, for small, rare, signed announcements to all peers.
  *
- * The gossipsub of js-libp2p can stop for good, silently, while the connection lives (issues 3531, 3598, 2771), because
+ * The gossipsub of js-libp2p can stop for good, silently, while the connection lasts (issues 3531, 3598, 2771), because
  * its stream was reset, or was on a duplicate connection that closed. A watchdog checks for each confirmed link what
  * gossip needs: one open stream in each direction and the peer's subscription. If something is missing for a while, it
  * repairs that in two steps, and counts both. First it runs identify again, which makes gossipsub open a stream that it

@@ -51,7 +51,7 @@ export function createHost(init: HostInit): Promise<Host> {
       appendAnnounce: [...init.announce],
       announceFilter: (all) => announcedWith(init.announce, all),
     },
-    // By default a socket without traffic for two minutes is closed. Here `link-keeper.ts` closes idle connections.
+    // By default a socket without traffic for two minutes is closed. Here `link-monitor.ts` closes idle connections.
     transports: [
       init.dialler.transport({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0 }),
     ],
@@ -71,7 +71,7 @@ export function createHost(init: HostInit): Promise<Host> {
       // Kad-DHT marks its closest peers to be kept alive, but only the connector may reconnect peers.
       maxParallelReconnects: 0,
     },
-    // The monitor pings at most every 5 s and closes busy connections (3463, 3504). The `membership` room detects
+    // The monitor pings at most every 5 s and closes busy connections (3463, 3504). The `membership` module detects
     // failures instead.
     connectionMonitor: { enabled: false },
     services: services(init),

@@ -111,7 +111,7 @@ export class InboundStream {
     this.init.onViolation(violation)
   }
 
-  /** Room in the window that the sender does not know of yet. */
+  /** Space in the window that the sender does not know of yet. */
   private owed(): number {
     const { window } = this.init
     return Math.max(0, window.bytesMax - window.held - this.parser.credit - this.parser.underWay)

@@ -38,8 +38,8 @@ export class Link {
   readonly peer: PeerId
   readonly connection: Connection
   readonly turns = new WriteTurns()
-  /** Checks of the keeper since the last message of our protocols in either direction. */
-  idleLooks = 0
+  /** Checks of the monitor since the last message of our protocols in either direction. */
+  idlePolls = 0
   /** The peer is suspected, and no message has arrived since. */
   isSilent = false
   private readonly deps: LinkDeps
@@ -70,7 +70,7 @@ export class Link {
 
   send(protocol: Protocol, message: Uint8Array): 'queued' | 'full' | 'disconnected' {
     if (this.state !== 'connected') return 'disconnected'
-    this.idleLooks = 0
+    this.idlePolls = 0
     return present(this.outbound.get(protocol), 'an outbound stream per protocol').send(message)
   }
 
@@ -83,7 +83,7 @@ export class Link {
       traffic: this.deps.counters.traffic[protocol],
       messageBytesMax: this.deps.settings.messageBytesMax,
       deliver: (message) => {
-        this.idleLooks = 0
+        this.idlePolls = 0
         this.isSilent = false
         return this.deps.deliver(this.peer, protocol, message)
       },

@@ -21,7 +21,7 @@ import { peerIdOfSeed, privateKeyOfSeed } from './identity.ts'
 import { reachableAddresses } from './interfaces/index.ts'
 import type { Link } from './link.ts'
 import { endsOf } from './link-ends.ts'
-import { LinkKeeper } from './link-keeper.ts'
+import { LinkMonitor } from './link-monitor.ts'
 import { localEndOf, pathOf } from './link-path.ts'
 import { LinkTable } from './link-table.ts'
 import { locate } from './locate.ts'
@@ -49,7 +49,7 @@ export class MeshNetwork {
   private readonly links: LinkTable
   private readonly dialler: Dialler
   private readonly connector: Connector
-  private readonly keeper: LinkKeeper
+  private readonly monitor: LinkMonitor
   private readonly addressWatch: AddressWatch
   private readonly nearerPaths: NearerPaths
   private readonly facts = new WeakMap<Link, LinkFacts>()
@@ -71,7 +71,7 @@ export class MeshNetwork {
     this.dialler = new Dialler(this.settings, init.proxy)
     this.connector = this.createConnector()
     const { links, settings } = this
-    this.keeper = new LinkKeeper({ links, settings, keeps: (peer) => this.connector.keeps(peer) })
+    this.monitor = new LinkMonitor({ links, settings, keeps: (peer) => this.connector.keeps(peer) })
     this.addressWatch = new AddressWatch({
       everyMs: settings.addressCheckMs,
       counters: this.stats,
@@ -82,7 +82,7 @@ export class MeshNetwork {
         this.nearerPaths.startOver()
         this.connector.startOver()
       },
-      onLooked: () => this.nearerPaths.look(),
+      onPolled: () => this.nearerPaths.poll(),
     })
     this.nearerPaths = this.createNearerPaths()
   }
@@ -137,7 +137,7 @@ export class MeshNetwork {
     if (this.running !== running) throw new CodedError('node.stopping')
     running.gossip.start()
     this.connector.start()
-    this.keeper.start()
+    this.monitor.start()
     this.addressWatch.start()
   }
 
@@ -161,7 +161,7 @@ export class MeshNetwork {
     if (running === undefined) return
     this.running = undefined
     this.connector.stop()
-    this.keeper.stop()
+    this.monitor.stop()
     this.addressWatch.stop()
     running.gossip.stop()
     this.links.closeAll()
@@ -398,7 +398,7 @@ export class MeshNetwork {
       this.facts.set(link, { ...facts, path: isForwarded ? 'overlay' : path })
     }
     void this.identify(link)
-    this.keeper.makeRoom()
+    this.monitor.makeSpace()
     this.handlers.tellPeer({ type: 'connected', peer: link.peer })
   }
 

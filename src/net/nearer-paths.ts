@@ -15,7 +15,7 @@ import type { Link } from './link.ts'
 import { isLost } from './nearness.ts'
 
 /** A new connection may still be one of several, of which one is chosen. */
-const FIRST_LOOK_MS = 5000
+const FIRST_POLL_MS = 5000
 /** Within this time after a suspicion, a busy peer has answered, and a router has reconnected. */
 const SILENT_MS = 7000
 /** Another path need not wait for that. A machine that has left its Wi-Fi keeps the address for a while. */
@@ -75,10 +75,10 @@ export class NearerPaths {
   }
 
   /** Called every few seconds. */
-  look(): void {
+  poll(): void {
     const now = this.init.clock.now()
     for (const link of this.init.links()) {
-      const tries = this.tries.get(link) ?? { count: 0, nextAt: (now + FIRST_LOOK_MS) as BootMs }
+      const tries = this.tries.get(link) ?? { count: 0, nextAt: (now + FIRST_POLL_MS) as BootMs }
       this.tries.set(link, tries)
       if (now >= tries.nextAt && !this.dialling.has(link.peer)) void this.improve(link, tries)
     }

@@ -181,11 +181,11 @@ export class OutboundStream implements Writer {
       this.unwritten = frames.byteLength > bytesMax ? frames.sublist(bytesMax) : undefined
       const part = this.unwritten === undefined ? frames : frames.sublist(0, bytesMax)
       countPassingBytes('out', part.byteLength)
-      const hasRoom = this.stream?.send(part) === true
+      const hasSpace = this.stream?.send(part) === true
       this.init.counters.count('messagesSent', messages.length)
       this.init.traffic.messagesSent += messages.length
       this.init.traffic.bytesSent += part.byteLength
-      return hasRoom ? part.byteLength : 0
+      return hasSpace ? part.byteLength : 0
     } catch (failure) {
       this.init.counters.count('messagesDropped', messages.length)
       this.retry(reasonOf(failure))

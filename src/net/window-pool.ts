@@ -4,7 +4,7 @@ import { LIMITS } from '../base/index.ts'
 export class WindowPool {
   private used = 0
 
-  /** Takes the window of a new stream, unless there is no room for it. */
+  /** Takes the window of a new stream, unless there is no space for it. */
   take(): boolean {
     return this.takeUpTo(LIMITS.streamWindowBytesMin, LIMITS.streamBytesMax)
   }

@@ -1,6 +1,6 @@
 /**
  * Lets the byte streams and the output of tasks on one connection write one part each in turn, and nothing while the
- * connection is full. When it has room again, libp2p tells every stream so. If each of them wrote at once, heartbeats
+ * connection is full. When it has space again, libp2p tells every stream so. If each of them wrote at once, heartbeats
  * would wait behind megabytes on a slow line. For the same reason parts begin small, and grow only by what the connection has taken at once.
  */
 import { LIMITS } from '../base/index.ts'

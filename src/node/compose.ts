@@ -23,11 +23,11 @@ import { markAsLeft } from './identity/index.ts'
 import { keepRootKey } from './identity/key-file.ts'
 import { recordSigner } from './identity/record-signer.ts'
 import { Enrolment } from './joining/enrolment.ts'
-import { ShownInvite, standingOf } from './joining/shown-invite.ts'
+import { adminStateOf, ShownInvite } from './joining/shown-invite.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import { Listening } from './listening.ts'
 import { LocalControl } from './local/local-control.ts'
-import { keepLife } from './members/life-store.ts'
+import { keepGeneration } from './members/generation-store.ts'
 import { Expelling } from './mesh/expelling.ts'
 import { MeshNode } from './mesh/mesh-node.ts'
 import { createNetwork, followMeshSwitch, keepConnected } from './networking.ts'
@@ -72,7 +72,7 @@ export async function compose(
   if (node.rights.role === 'submitter') opened.switches.useRemote({ lends: false })
   lifecycle.onStop(() => (node.orders.isOut(identity.peerId) ? markAsLeft(dataDir) : undefined))
   if (node.orders.isOut(identity.peerId)) {
-    await opened.book.saved()
+    await opened.registry.saved()
     throw new CodedError('node.left', { path: dataDir })
   }
   const enrolment = createEnrolment(opened, node, { ownAddresses: peerAddresses, urls: facadeUrls })
@@ -138,7 +138,7 @@ function connect(
   const { search, tell } = keepConnected(network, node, opened)
   const apply = async (): Promise<void> => {
     tell()
-    await listening.lookNow()
+    await listening.pollNow()
     node.membership.refreshRecord()
   }
   return { search, networks: new Networks({ ...opened, ...parts, search, apply }) }
@@ -162,10 +162,10 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     ...{ transport: network, streams: network.streams, freePort },
     ...{ executor: execution.executor, functions: execution.functions },
     ...{ images: execution.images, loginPath: execution.loginPath },
-    ...{ devices: execution.gpus, machine: execution.meter, limitObstacles: delegation.obstacles },
+    ...{ devices: execution.gpus, machine: execution.meter, limitBlockers: delegation.blockers },
     random: random.fork(),
     taskIds: unpredictableTaskIds,
-    keepLife: (life) => keepLife(stores.meta, life),
+    keepGeneration: (life) => keepGeneration(stores.meta, life),
     recordSigner: recordSigner(identity.key),
     ownRecord: (runningTasks) => ownRecord(opened, adapters, runningTasks),
     keepRootKey: (rootKey) => keepRootKey(dataDir, rootKey),
@@ -173,11 +173,11 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
 }
 
 function ownRecord(
-  { identity, config, clock, book }: OpenedNode,
+  { identity, config, clock, registry }: OpenedNode,
   { network, execution, facadeUrls, protocolFeatures }: Adapters,
   runningTasks: number,
 ): NodeRecord {
-  const isAdmin = book.isAdmin(identity.peerId)
+  const isAdmin = registry.isAdmin(identity.peerId)
   const unused = unusedAddresses(config)
   return {
     id: identity.nodeId,
@@ -219,7 +219,7 @@ function createEnrolment(
     authority: node.client,
     driver: node.authority,
     members: () => node.membership.members(),
-    isRetired: (peer) => node.orders.standing(peer).isRetired,
+    isRetired: (peer) => node.orders.adminState(peer).isRetired,
     isOut: node.orders.isOut,
     expulsions: node.expulsions,
     addresses: node.addresses,
@@ -229,13 +229,13 @@ function createEnrolment(
 }
 
 function createShownInvite(opened: OpenedNode, node: MeshNode, urls: () => readonly string[]): ShownInvite {
-  const { identity, book, logger } = opened
+  const { identity, registry, logger } = opened
   const { expulsions, authority } = node
-  const known = { self: identity.peerId, machine: authority.machine, book, expulsions }
+  const known = { self: identity.peerId, machine: authority.machine, registry, expulsions }
   return new ShownInvite({
     ...opened,
     urls,
-    standing: (invite) => standingOf(invite, known),
+    inviteState: (invite) => adminStateOf(invite, known),
     answerSearches,
     logger: logger.child({ room: 'enrolment' }),
   })

@@ -86,9 +86,9 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
     gpus,
     machineFields: () => ({
       ...machine.fields(gpus.facts, clock.wall()),
-      limit_obstacles: delegation.obstacles,
+      limit_obstacles: delegation.blockers,
       container_engine: containers.engine?.name,
-      ...(containers.images.trouble !== undefined && { container_engine_down: true }),
+      ...(containers.images.problem !== undefined && { container_engine_down: true }),
     }),
     executor: new ProvenExecutor(metered, devices, PROOF_MS),
     functions: new FunctionRegistry({ guardian, clock, logger: execLogger }),
@@ -123,8 +123,8 @@ function createGpus(init: OpenedNode, guardian: GuardianClient): Pick<ExecutionP
         driver: drivers[kind],
         desktopMib: config.gpuDesktopMib,
         livesAs: (pid) => readProcess(pid)?.startTicks,
-        lookEveryMs: config.gpuLookEveryMs,
-        onLook: (look) => gpus.observe(look, kind),
+        pollEveryMs: config.gpuLookEveryMs,
+        onSample: (poll) => gpus.observe(poll, kind),
         onWithheld: (finding) => gpus.heldChanged(finding),
       }),
   )

@@ -81,6 +81,6 @@ export const peerContextOf = ({
     remote: config.remote,
   },
   mayBeGuest: async (socket) => (await hooks.one('guests')?.mayBeGuest(socket)) === true,
-  standing: (peer) => node.orders.standing(peer),
+  adminState: (peer) => node.orders.adminState(peer),
   nameOf: (peer) => node.orders.nameOf(peer) ?? peer,
 })

@@ -84,10 +84,10 @@ export class Listening {
   }
 
   start(): void {
-    this.stopPolling = this.init.scheduler.every(POLL_MS, () => void this.lookNow())
+    this.stopPolling = this.init.scheduler.every(POLL_MS, () => void this.pollNow())
   }
 
-  lookNow(): Promise<void> {
+  pollNow(): Promise<void> {
     this.polling = this.polling.then(() => this.poll())
     return this.polling
   }

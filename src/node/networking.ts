@@ -16,7 +16,7 @@ export function createNetwork({
   random,
   logger,
   identity,
-  book,
+  registry,
   isolation,
 }: OpenedNode): MeshNetwork {
   return new MeshNetwork({
@@ -25,7 +25,7 @@ export function createNetwork({
     listen: [],
     announce: config.announce,
     proxy: config.proxy,
-    isAdmitted: (peer) => !isolation.isCut() && book.isAdmitted(peer),
+    isAdmitted: (peer) => !isolation.isCut() && registry.isAdmitted(peer),
     logger,
     random: random.fork(),
     clock,
@@ -41,15 +41,15 @@ export function keepConnected(
   { addresses }: MeshNode,
   opened: OpenedNode,
 ): { readonly search: MemberSearch; readonly tell: () => void } {
-  const { book, identity, scheduler } = opened
+  const { registry, identity, scheduler } = opened
   network.setNeighbours([])
   const tell = (): void => {
-    const others = book.list().filter(({ peer }) => peer !== identity.peerId)
+    const others = registry.list().filter(({ peer }) => peer !== identity.peerId)
     network.setPeers(others.map(({ peer }) => ({ peer, addresses: search.addressesOf(peer) })))
   }
   const search = new MemberSearch({ ...opened, network, addresses, onChanged: tell })
   addresses.onChanged(tell)
-  book.onGone(() => scheduler.after(GOODBYE_MS, () => network.enforceGate()))
+  registry.onGone(() => scheduler.after(GOODBYE_MS, () => network.enforceGate()))
   tell()
   return { search, tell }
 }
@@ -57,7 +57,7 @@ export function keepConnected(
 /** Ends or resumes all connections after the switch `mesh` was turned, or an absence has begun or ended. */
 export async function followMeshSwitch(network: MeshNetwork, listening: Listening): Promise<void> {
   network.enforceGate()
-  await listening.lookNow()
+  await listening.pollNow()
   network.dialAgain()
 }
 

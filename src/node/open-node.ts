@@ -14,10 +14,10 @@ import { EventLog } from './events/event-log.ts'
 import { endOfCredential, type Identity, loadIdentity, roleOfCredential } from './identity/index.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import type { Isolation } from './listening.ts'
-import { nextLife } from './members/life-store.ts'
-import { type Facts, RosterBook } from './members/roster-book.ts'
+import { nextGeneration } from './members/generation-store.ts'
+import { type Facts, MemberRegistry } from './members/member-registry.ts'
 import { loadRoster, saveRoster } from './members/roster-store.ts'
-import { TraitBook } from './members/trait-book.ts'
+import { TraitTable } from './members/trait-table.ts'
 import { HookSet } from './mesh/hooks.ts'
 import { Switches } from './policy/switches.ts'
 import { type Scheduler, SystemScheduler } from './transport/ports.ts'
@@ -37,10 +37,10 @@ export interface OpenedNode {
   readonly stores: NodeStores
   readonly events: EventLog
   readonly audit: Audit
-  /** See `nextLife`. */
+  /** See `nextGeneration`. */
   readonly life: number
-  readonly book: RosterBook
-  readonly traits: TraitBook
+  readonly registry: MemberRegistry
+  readonly traits: TraitTable
   readonly fatal: (error: CodedError) => void
 }
 
@@ -59,15 +59,15 @@ export async function openNode(
   tellIdleVariables(process.env, logger, features)
   const stores = await openStores(storePath(dataDir), {
     create: false,
-    onTrouble: (error) => logger.warn({ err: error }, 'the output of tasks cannot be kept on disk'),
+    onProblem: (error) => logger.warn({ err: error }, 'the output of tasks cannot be kept on disk'),
     onFull: (error) => logger.error({ err: error }, 'the disk is full, and the node waits for free space'),
   })
   lifecycle.onStop(() => stores.close())
   const watch = new FolderWatch(dataDir)
   const events = await EventLog.open(eventsPath(dataDir), { clock, logger })
   lifecycle.onStop(() => events.close())
-  const book = createBook(identity, stores.meta, logger)
-  book.onConflict(({ peer, nodeId }, holder) =>
+  const registry = createRegistry(identity, stores.meta, logger)
+  registry.onConflict(({ peer, nodeId }, holder) =>
     events.record({
       kind: 'member',
       type: 'member:conflict',
@@ -77,7 +77,7 @@ export async function openNode(
     }),
   )
   const fatal = (thrown: CodedError): void => {
-    const error = thrown.code.startsWith('store.') ? (watch.look() ?? thrown) : thrown
+    const error = thrown.code.startsWith('store.') ? (watch.poll() ?? thrown) : thrown
     logger.error({ err: error }, 'the node stops')
     const { code: reason, message } = error
     events.record({ kind: 'node', type: 'node:failed', node: identity.nodeId, reason, detail: { message } })
@@ -102,24 +102,24 @@ export async function openNode(
     stores,
     events,
     audit: new Audit(events, identity.nodeId),
-    life: await nextLife(stores, clock),
-    book,
-    traits: new TraitBook(stores.meta, book, logger),
+    life: await nextGeneration(stores, clock),
+    registry,
+    traits: new TraitTable(stores.meta, registry, logger),
     fatal,
   }
 }
 
-function createBook(identity: Identity, meta: MetaStore, logger: Logger): RosterBook {
-  const book = new RosterBook({
+function createRegistry(identity: Identity, meta: MetaStore, logger: Logger): MemberRegistry {
+  const registry = new MemberRegistry({
     verify: (entry) => rosterFacts(identity, entry),
     save: (entries) => saveRoster(meta, entries),
     logger,
   })
-  for (const { toldBy, ...entry } of loadRoster(meta, logger)) book.add([entry], toldBy)
-  return book
+  for (const { toldBy, ...entry } of loadRoster(meta, logger)) registry.add([entry], toldBy)
+  return registry
 }
 
-/** Reads the credential of a roster entry for the roster book. @throws CodedError `credential.invalid` */
+/** Reads the credential of a roster entry for the member registry. @throws CodedError `credential.invalid` */
 export function rosterFacts(identity: Identity, entry: RosterEntry): Facts {
   const credential = credentialOf(identity, entry)
   const { peerId, nodeId, notBeforeUnixMs, notAfterUnixMs, issuer } = credential

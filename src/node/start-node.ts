@@ -21,7 +21,7 @@ import type { StatusView } from './control/index.ts'
 import { checkFolder } from './data-dir/folder-access.ts'
 import type { NodeFeature } from './host.ts'
 import { Lifecycle } from './lifecycle.ts'
-import type { RosterBook } from './members/roster-book.ts'
+import type { MemberRegistry } from './members/member-registry.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import { facadeDoor, peerDoor } from './networking.ts'
 import { type OpenedNode, openNode } from './open-node.ts'
@@ -49,7 +49,7 @@ export interface EmbeddableNode extends RunningNode {
   readonly node: MeshNode
   readonly functions: FunctionRegistry
   readonly config: NodeConfig
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
 }
 
 /**
@@ -88,10 +88,11 @@ async function bringUp(
   composed: Composed,
   lifecycle: Lifecycle,
 ): Promise<Omit<EmbeddableNode, 'stopped' | 'stop'>> {
-  const { dataDir, config, book, hooks, logger, stores, fatal, network, devices, gpus, executor } = composed
+  const { dataDir, config, registry, hooks, logger, stores, fatal, network, devices, gpus, executor } =
+    composed
   const { node, functions, listening, awake, facade, control, core } = composed
   recordStart(composed)
-  lifecycle.onStop(() => recordLife(composed, 'node:stopped'))
+  lifecycle.onStop(() => recordGeneration(composed, 'node:stopped'))
   devices.start()
   void gpus.start(config.gpuSystemRoot)
   lifecycle.onStop(() => devices.stop())
@@ -106,7 +107,7 @@ async function bringUp(
   for (const start of hooks.all('start')) await start()
   // A change of the GPUs is announced at once, and not with the next refresh of the record.
   gpus.onChanged(() => node.membership.refreshRecord())
-  composed.containers.images.onTrouble = () => node.membership.refreshRecord()
+  composed.containers.images.onProblem = () => node.membership.refreshRecord()
   gpus.onYielded((execution) => node.worker.yieldDevices(execution))
   lifecycle.onStop(() => facade.close())
   await listening.add(facadeDoor(facade, config), { host: config.facadeHost, always: ['127.0.0.1'] })
@@ -117,16 +118,18 @@ async function bringUp(
   for (const ready of hooks.all('ready')) await ready()
   const onFatal = (error: Error): void => fatal(toCodedError(error))
   const callerOfTask = (id: string): string | undefined => {
-    const running = [...node.worker.book.live].find(({ task }) => String(task.record.taskId) === id)?.task
+    const running = [...node.worker.attemptTable.live].find(
+      ({ task }) => String(task.record.taskId) === id,
+    )?.task
     return running && `task ${id} of ${node.rpc.nameOf(running.submitter)}`
   }
   const server = new ControlServer(control, { dataDir, logger, rights: node.rights, onFatal, callerOfTask })
   await server.start()
   lifecycle.onStop(() => server.stop())
-  lifecycle.onStop(() => recordLife(composed, 'node:stopping'))
+  lifecycle.onStop(() => recordGeneration(composed, 'node:stopping'))
   lifecycle.onStop(() => stores.stopWaiting())
   // No peer is connected yet, so none is asked.
-  return { control, node, functions, config, book, ready: await core.status(0) }
+  return { control, node, functions, config, registry, ready: await core.status(0) }
 }
 
 async function startGuardian(
@@ -148,6 +151,6 @@ function recordStart({ events, identity, life }: OpenedNode): void {
   events.record({ kind: 'node', type: 'node:started', node: identity.nodeId, detail })
 }
 
-function recordLife({ events, identity }: OpenedNode, type: 'node:stopping' | 'node:stopped'): void {
+function recordGeneration({ events, identity }: OpenedNode, type: 'node:stopping' | 'node:stopped'): void {
   events.record({ kind: 'node', type, node: identity.nodeId })
 }

@@ -17,7 +17,7 @@ export function conditionsOf(
 ): readonly string[] {
   const isAboutDevices = against.some((reason) => HOLDING.has(reason))
   const known = {
-    ...standing(candidate.nodeId),
+    ...generalConditions(candidate.nodeId),
     ...lacking(task, candidate),
     ...capacityConditions(task, candidate),
   }
@@ -43,10 +43,10 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
     ...(candidate.isRemoteOff === true && {
       worker_refuses_remote: `remote work must be switched on at ${node}; \`populi switch\` there says why it is off`,
     }),
-    ...(sleep && { worker_asleep: sleep.note, worker_not_woken: sleep.note }),
+    ...(sleep && { worker_asleep: sleep.notice, worker_not_woken: sleep.notice }),
     ...(task.group && { work_type_out_of_scope: `${node} must be in the same local network` }),
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
-    room_missing: `the task brings ${sizeText(task.filesBytes)} of files, but ${node} has room for ${sizeText(candidate.filesRoomBytes ?? 0)}`,
+    room_missing: `the task brings ${sizeText(task.filesBytes)} of files, but ${node} has room for ${sizeText(candidate.filesFreeBytes ?? 0)}`,
     option_unmet: `${node}: ${task.rejected?.get(candidate.peer)}`,
     label_missing: `${node} needs the ${missing.length === 1 ? 'label' : 'labels'} ${missing.join(', ')}`,
     path_missing: `${node} needs ${unnamed.join(', ')} in \`[paths]\` of its populi.toml`,
@@ -63,7 +63,7 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
 /** Conditions that do not depend on the task. */
-const standing = (node: string): Partial<Record<Reason, string>> => ({
+const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
   not_requested_node: 'the task must be submitted without `--on`',
   typed_there: `the task must be submitted with \`--keeper here\` or \`--on ${node}\`, because ${node} may sleep`,
   worker_tried_before: `${node} must report a change, or half a minute must pass`,

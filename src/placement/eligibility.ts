@@ -45,7 +45,7 @@ export function objections(
       found.push('clock_unreliable')
   }
   if (task.rejected?.has(candidate.peer)) found.push('option_unmet')
-  if (task.filesBytes > (candidate.filesRoomBytes ?? task.filesBytes)) found.push('room_missing')
+  if (task.filesBytes > (candidate.filesFreeBytes ?? task.filesBytes)) found.push('room_missing')
   if (candidate.machine === undefined) found.push('worker_unknown')
   else objectToMachine(found, task, candidate, candidate.machine)
   return found
@@ -103,9 +103,9 @@ function objectToMachine(
     cpus = 0,
     labels,
     paths,
-    gpuTrouble,
-    amdTrouble,
-    limitObstacles,
+    gpuProblem,
+    amdProblem,
+    limitBlockers,
     engine,
     isEngineDown,
   }: Machine,
@@ -120,14 +120,14 @@ function objectToMachine(
   if (resources.image !== undefined && engine === undefined)
     found.push(candidate.knowsImages === true ? 'engine_missing' : 'images_missing')
   if (resources.image !== undefined && isEngineDown === true) found.push('engine_down')
-  if (hasLimits(resources)) found.push(...limitObjections(resources, limitObstacles))
+  if (hasLimits(resources)) found.push(...limitObjections(resources, limitBlockers))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return
   // The GPUs are unknown while their driver has a problem, so the task can wait until that is solved.
-  const trouble =
-    (acceptsKind(resources, 'nvidia') ? gpuTrouble : undefined) ??
-    (acceptsKind(resources, 'amd') ? amdTrouble : undefined)
-  if (trouble !== undefined && ofAcceptedKinds(resources, gpus).length === 0) return void found.push(trouble)
+  const problem =
+    (acceptsKind(resources, 'nvidia') ? gpuProblem : undefined) ??
+    (acceptsKind(resources, 'amd') ? amdProblem : undefined)
+  if (problem !== undefined && ofAcceptedKinds(resources, gpus).length === 0) return void found.push(problem)
   if (!isAtLeast(driver, resources.min_driver)) found.push('driver_too_old')
   if (!isAtLeast(cuda, resources.min_cuda)) found.push('cuda_too_old')
   if (reservedFor !== undefined && reservedFor !== id) found.push('reserved_for_earlier')

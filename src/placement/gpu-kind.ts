@@ -3,7 +3,7 @@ import { GPU_KINDS, type GpuKind, needsNvidia } from '../base/index.ts'
 import { chooseGroup } from './group-choice.ts'
 import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'
 
-/** @returns `undefined` when the demand of the task stays as it is. */
+/** @returns `undefined` when the requirements of the task stay as they are. */
 export function settledKind(
   task: PlacementTask,
   candidates: readonly Candidate[],

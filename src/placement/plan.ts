@@ -31,7 +31,7 @@ export interface PlacementTask {
   readonly rejected?: ReadonlyMap<PeerId, string>
   readonly hasSecrets?: boolean
   readonly adminsOnly?: boolean | undefined
-  /** A folder goes along with the command. */
+  /** A folder is uploaded with the command. */
   readonly hasFiles: boolean
   /** Size of this folder; 0 when it is not known. */
   readonly filesBytes: number
@@ -47,15 +47,15 @@ export interface Machine {
   /** The names in its `[paths]`. */
   readonly paths?: readonly string[] | undefined
   /** The reasons why the NVIDIA and the AMD GPUs of the machine are unknown. */
-  readonly gpuTrouble?: Reason | undefined
-  readonly amdTrouble?: Reason | undefined
+  readonly gpuProblem?: Reason | undefined
+  readonly amdProblem?: Reason | undefined
   /** The kinds of its GPUs, also of those whose driver has a problem. */
   readonly gpuKinds?: readonly GpuKind[]
   /** Its container engine. */
   readonly engine?: string | undefined
   readonly isEngineDown?: boolean
   /** See `limitObjections`. */
-  readonly limitObstacles?: readonly string[] | undefined
+  readonly limitBlockers?: readonly string[] | undefined
 }
 
 /** The cores and memory of a machine. */
@@ -84,7 +84,7 @@ export interface Capacity {
 export interface Sleep {
   readonly state: 'asleep' | 'waking' | 'not_woken'
   /** For people, such as `desk is asleep; woken 20 s ago`. */
-  readonly note: string
+  readonly notice: string
 }
 
 /** One node of the mesh, as seen by the node that places the task. */
@@ -128,10 +128,10 @@ export interface Candidate {
   readonly needsLeases?: boolean
   readonly knowsImages?: boolean
   readonly takesSecrets?: boolean
-  /** Whether the node takes files along with commands. */
+  /** Whether the node accepts files with commands. */
   readonly takesFiles: boolean
-  /** The room that the node has for files, according to its record; `undefined` when it says nothing of that. */
-  readonly filesRoomBytes: number | undefined
+  /** The space that the node has for files, according to its record; `undefined` when it says nothing of that. */
+  readonly filesFreeBytes: number | undefined
   /** Functions that the node offers, according to its record. */
   readonly functions: readonly string[]
   readonly surface: Surface

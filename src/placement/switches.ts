@@ -2,7 +2,7 @@ import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'
 
 /**
  * Explains which settings keep a task from all other nodes, and how to change them; `undefined` when something else keeps it. No machine lends itself by
- * default, so this is the first obstacle in a new mesh.
+ * default, so this is the first blocker in a new mesh.
  */
 export function missingSwitches(
   { on, isOutsideCanary }: Pick<PlacementTask, 'on' | 'isOutsideCanary'>,

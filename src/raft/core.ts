@@ -265,7 +265,7 @@ export class RaftCore {
     const { state, leadership } = this
     return (
       state.messages.length > 0 ||
-      this.writes.hasNews ||
+      this.writes.hasUpdate ||
       state.log.hasCommittedToHandOut ||
       this.compaction !== undefined ||
       state.snapshotsWanted.length > 0 ||
@@ -394,7 +394,7 @@ export class RaftCore {
     const { state, pledges } = this
     const { from, term, matchIndex: index } = message
     const entryTerm = state.log.termAt(index)
-    if (entryTerm !== undefined) pledges.note(from, { term, index, entryTerm })
+    if (entryTerm !== undefined) pledges.track(from, { term, index, entryTerm })
     return onAppendAccepted(state, leadership, message)
   }
 

@@ -49,7 +49,7 @@ export function tickLeader(state: RaftState, leadership: Leadership): void {
     for (const progress of leadership.progress.values()) progress.active = false
   }
   for (const progress of leadership.progress.values())
-    if (progress.awaitsCommitNews(state.log)) progress.tellCommit()
+    if (progress.awaitsCommitUpdate(state.log)) progress.tellCommit()
   if (tickTransfer(leadership) === 'over') leadership.transfer = undefined
   leadership.heartbeatElapsed++
   leadership.learnerHeartbeatElapsed++
@@ -77,7 +77,7 @@ function countIdleness(state: RaftState, leadership: Leadership): void {
 /** The number of ticks until `tickLeader` has something to send; at least 1. */
 export function ticksToDuty(state: RaftState, leadership: Leadership): number {
   const { progress, heartbeatElapsed } = leadership
-  if ([...progress.values()].some((each) => each.awaitsCommitNews(state.log))) return 1
+  if ([...progress.values()].some((each) => each.awaitsCommitUpdate(state.log))) return 1
   if (progress.size === 0) return Number.POSITIVE_INFINITY
   return Math.max(1, heartbeatInterval(state, leadership) - heartbeatElapsed)
 }
@@ -142,14 +142,14 @@ export function advanceCommit(state: RaftState, leadership: Leadership): void {
     )
     if (quorum <= log.commitIndex || log.termAt(quorum) !== state.term) return
     log.commitTo(quorum)
-    const isNews = state.configurations.commitTo(quorum)
+    const isUpdate = state.configurations.commitTo(quorum)
     if (isJoint(state.configuration)) {
       // The second entry of a change is proposed automatically, also by a leader that inherited the first.
       if (state.configuration.leave === 'auto' && quorum >= leadership.configurationBarrier)
         appendConfiguration(state, leadership, leaveJoint(state.configuration))
       // Learners that the change removed are out as soon as the first entry is committed.
-      else if (isNews) trackEverybody(state, leadership, logIndex(log.lastIndex + 1), true)
-    } else if (isNews && state.configurations.currentIndex <= quorum) {
+      else if (isUpdate) trackEverybody(state, leadership, logIndex(log.lastIndex + 1), true)
+    } else if (isUpdate && state.configurations.currentIndex <= quorum) {
       endChange(state, leadership)
     }
   }

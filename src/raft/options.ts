@@ -64,7 +64,7 @@ export interface RaftOptions {
    * tick at the latest, and under load with the next entries. This delays no request, because a node that waits for a
    * commit has asked the leader, which knows it.
    */
-  readonly commitNews: 'at-once' | 'each-tick'
+  readonly commitUpdate: 'at-once' | 'each-tick'
   /**
    * Which followers get a heartbeat. `always`: all of them. `when-silent`: those that acknowledged no entries since the
    * last round, and all of them when a read waits for answers. A follower that acknowledges entries proves as much as
@@ -97,7 +97,7 @@ export const RAFT_DEFAULTS: RaftOptions = {
   maxUncommittedBytes: 16 * MiB,
   maxInflightAppends: 256,
   maxInflightBytes: 4 * MiB,
-  commitNews: 'at-once',
+  commitUpdate: 'at-once',
   heartbeats: 'always',
   compactEntriesMax: 20_000,
   compactBytesMax: 16 * MiB,
@@ -107,7 +107,7 @@ export const RAFT_DEFAULTS: RaftOptions = {
 export function checkOptions(options: RaftOptions): RaftOptions {
   const { electionTicks, heartbeatTicks, learnerHeartbeatTicks, idlePace, idleHeartbeatTicks } = options
   const { maxAppendBytes, maxEntryBytes, maxUncommittedBytes, maxInflightBytes } = options
-  const { commitNews: _, heartbeats: __, ...counts } = options
+  const { commitUpdate: _, heartbeats: __, ...counts } = options
   for (const value of Object.values(counts))
     assert(Number.isSafeInteger(value) && value > 0, 'positive whole options')
   assert(electionTicks >= 3 * heartbeatTicks, 'electionTicks is at least three heartbeatTicks')

@@ -44,11 +44,11 @@ export class Pledges {
 
   /** A pre-vote request is sent without waiting for the disk, so its term proves nothing about the disk. */
   hear({ type, from, term: spoken }: RaftMessage): void {
-    if (type !== 'pre-vote-request') this.note(from, { ...NO_PLEDGE, term: spoken })
+    if (type !== 'pre-vote-request') this.track(from, { ...NO_PLEDGE, term: spoken })
   }
 
   /** `peer` has acknowledged entries of its leader, which is this server. */
-  note(peer: PeerId, pledge: Pledge): void {
+  track(peer: PeerId, pledge: Pledge): void {
     const before = this.of(peer)
     const after = laterPledge(before, pledge)
     if (after === before) return

@@ -40,7 +40,7 @@ interface LogMarks {
 }
 
 /** The options that limit sending. */
-export type SendingRules = Pick<RaftOptions, 'maxInflightAppends' | 'maxInflightBytes' | 'commitNews'>
+export type SendingRules = Pick<RaftOptions, 'maxInflightAppends' | 'maxInflightBytes' | 'commitUpdate'>
 
 interface LogEnd {
   readonly index: LogIndex
@@ -72,7 +72,7 @@ export class Progress implements ProgressView {
   /** The newest commit index in an append that the follower may have received. */
   private commitSent = logIndex(0)
   /** The follower is to be told the commit index even if there is nothing else to send. */
-  private isCommitNewsDue = false
+  private isCommitUpdateDue = false
   /** The follower acknowledged entries since the last round of heartbeats. */
   private isInTouch = false
 
@@ -101,7 +101,7 @@ export class Progress implements ProgressView {
     if (this.mode === 'probe' && this.waiting) return 'nothing'
     if (this.nextIndex <= baseIndex) return this.active ? 'snapshot' : 'nothing'
     const tellsCommit =
-      this.commitSent < commitIndex && (this.rules.commitNews === 'at-once' || this.isCommitNewsDue)
+      this.commitSent < commitIndex && (this.rules.commitUpdate === 'at-once' || this.isCommitUpdateDue)
     const isDue = this.mode === 'probe' || this.doubted || tellsCommit
     return isDue || this.mayCarryEntries(lastIndex) ? 'append' : 'nothing'
   }
@@ -112,13 +112,13 @@ export class Progress implements ProgressView {
   }
 
   /** Whether `tellCommit` would cause a message. */
-  awaitsCommitNews({ commitIndex }: LogMarks): boolean {
+  awaitsCommitUpdate({ commitIndex }: LogMarks): boolean {
     return this.mode === 'replicate' && this.commitSent < commitIndex
   }
 
   /** Sends the commit index even if there are no entries to send with it. */
   tellCommit(): void {
-    this.isCommitNewsDue = true
+    this.isCommitUpdateDue = true
   }
 
   /** Whether an append may contain entries. */
@@ -135,7 +135,7 @@ export class Progress implements ProgressView {
   /** Records that an append was sent. @param bytes of its entries. */
   sent(entryCount: number, bytes: number, commitIndex: LogIndex): void {
     this.commitSent = commitIndex
-    this.isCommitNewsDue = false
+    this.isCommitUpdateDue = false
     this.doubted = false
     if (this.mode === 'probe') {
       this.waiting = true
@@ -180,18 +180,18 @@ export class Progress implements ProgressView {
 
   /** The follower has everything up to `matchIndex`. Returns whether this is new. */
   accepted(matchIndex: LogIndex, baseIndex: LogIndex): boolean {
-    const isNews = matchIndex > this.matchIndex
+    const isUpdate = matchIndex > this.matchIndex
     if (this.mode !== 'replicate' && matchIndex >= this.matchIndex) {
       // A snapshot is finished as soon as the two logs meet, even if another snapshot was the cause.
       if (this.mode === 'probe' || matchIndex >= baseIndex) this.becomeReplicate(matchIndex)
       else if (matchIndex >= (this.snapshotEnd?.index ?? Number.POSITIVE_INFINITY))
         this.becomeProbe(logIndex(matchIndex + 1))
     }
-    if (isNews) this.matchIndex = matchIndex
-    this.isInTouch ||= isNews
+    if (isUpdate) this.matchIndex = matchIndex
+    this.isInTouch ||= isUpdate
     if (this.nextIndex <= matchIndex) this.nextIndex = logIndex(matchIndex + 1)
     this.free(matchIndex)
-    return isNews
+    return isUpdate
   }
 
   /**

@@ -53,7 +53,7 @@ export type ReadResult =
    */
   | { readonly accepted: false; readonly reason: 'nothing-committed-in-term' | 'too-many-reads' }
 
-/** Rises with each read in one life of the core. */
+/** Rises with each read in one incarnation of the core. */
 export type ReadId = number
 
 /** The state machine may answer the read once it has applied `index`. */

@@ -1,7 +1,7 @@
 /**
- * Reads without a log entry (thesis §6.4). The leader notes its commit index and then checks that it still leads: when
+ * Reads without a log entry (thesis §6.4). The leader records its commit index and then checks that it still leads: when
  * a quorum has answered a heartbeat that was sent after the read arrived, no other leader can have been elected before
- * the read. So the read has to see nothing beyond the noted index. Reads that arrive between two rounds share the next
+ * the read. So the read has to see nothing beyond the recorded index. Reads that arrive between two rounds share the next
  * one.
  *
  * Rejected: answering within a lease of the leader's clock. It saves one round trip but makes correctness depend on

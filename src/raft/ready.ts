@@ -49,7 +49,7 @@ export interface Ready {
   readonly messages: readonly RaftMessage[]
   readonly write: ReadyWrite | undefined
   /**
-   * Entries that are committed and on this server's own disk, in order, each exactly once per life of the core. They
+   * Entries that are committed and on this server's own disk, in order, each exactly once per incarnation of the core. They
    * include all kinds, so that indexes have no gap (except where a snapshot replaced entries). At most about
    * `LIMITS.raftReadyBytesMax` bytes; the rest comes in a later `Ready`.
    */

@@ -219,7 +219,7 @@ export class RaftState {
   }
 
   /** Called for each entry that was added to the log. A configuration takes effect at once. */
-  noteAppended(entry: Entry): void {
+  recordAppended(entry: Entry): void {
     if (entry.kind === 'configuration')
       this.configurations.append(entry.index, decodeConfiguration(entry.data))
   }
@@ -228,7 +228,7 @@ export class RaftState {
   replaceFrom(entries: readonly Entry[]): void {
     this.log.replaceFrom(entries)
     this.configurations.dropFrom(present(entries[0], 'first entry').index)
-    for (const entry of entries) this.noteAppended(entry)
+    for (const entry of entries) this.recordAppended(entry)
   }
 
   /** Replaces a follower's whole log by a snapshot, which is not durable yet. */

@@ -48,7 +48,7 @@ export class Writes {
   }
 
   /** Whether a write should begin, or waiting messages can leave without one. */
-  get hasNews(): boolean {
+  get hasUpdate(): boolean {
     return this.isFree && (this.isDue || this.state.messagesAfterPersist.length > 0)
   }
 

@@ -10,7 +10,7 @@
  *
  * The high-water mark follows each batch and delays none. Once it cannot be kept, nothing more is written either. After
  * a failed write the contents of the disk are unknown, so every later write is refused with the same error. A full disk
- * does not make a write fail: the engine waits for room.
+ * does not make a write fail: the engine waits for space.
  */
 import { assert, CodedError, LIMITS } from '../base/index.ts'
 import type { Engine, Operation } from './engine.ts'
@@ -88,7 +88,7 @@ export class BatchWriter {
     if (this.writing || this.waiting.length > 0) await this.write(NOTHING)
   }
 
-  /** Makes writes that wait for room on a full disk fail from now on. */
+  /** Makes writes that wait for space on a full disk fail from now on. */
   stopWaiting(): void {
     this.engine.stopWaiting()
   }

@@ -5,7 +5,7 @@
  * simulation.
  */
 
-export { DiskRoom, type DiskSpace, isDiskFull } from './disk-room.ts'
+export { DiskBudget, type DiskSpace, isDiskFull } from './disk-budget.ts'
 export type { Engine, HighWaterMark, Operation, Visitor } from './engine.ts'
 export { requireFree } from './level-engine.ts'
 export { removeStores } from './level-folder.ts'
@@ -22,6 +22,6 @@ export {
 export type { OutputFile, OutputFiles } from './output-files.ts'
 export { type RebuildReport, rebuildForRejoin, rebuildOn } from './rebuild.ts'
 export { corrupt } from './record.ts'
-export type { RejoinReason } from './rejoin-note.ts'
+export type { RejoinReason } from './rejoin-marker.ts'
 export { savedItems } from './saved-items.ts'
 export { checkStores, type StoreReport } from './store-check.ts'

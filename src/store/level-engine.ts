@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { Level } from 'level'
 import { CodedError, LIMITS } from '../base/index.ts'
 import { isMacos } from '../os/index.ts'
-import type { DiskRoom } from './disk-room.ts'
+import type { DiskBudget } from './disk-budget.ts'
 import type { Engine, Operation, Visitor } from './engine.ts'
 import { openError, reasonOf } from './level-errors.ts'
 import { hasDatabase, readFolder } from './level-folder.ts'
@@ -37,10 +37,10 @@ const SCAN_BYTES = 1024 * 1024
  * @param create makes the folder when it is absent.
  * @throws CodedError `store.absent`, `store.in_use`, `store.corrupt`, `store.write_failed`, `store.full`
  */
-export async function openLevelEngine(path: string, create: boolean, room: DiskRoom): Promise<Engine> {
+export async function openLevelEngine(path: string, create: boolean, space: DiskBudget): Promise<Engine> {
   const exists = await hasDatabase(path)
   if (exists) await requireFree(path)
-  await room.ready()
+  await space.ready()
   const mark = await openMarkFile(path)
   if (exists) await readFolder(path, refuse)
   else if (mark.found !== undefined && mark.found > 0)
@@ -49,14 +49,14 @@ export async function openLevelEngine(path: string, create: boolean, room: DiskR
       `the database is missing, although ${markPath(path)} counts ${mark.found} batches in it`,
     )
   else if (!create) throw new CodedError('store.absent', { path })
-  const database = await room.untilWritten(() => openLevel(path, { createIfMissing: create }))
-  return new LevelEngine(path, database, mark, room)
+  const database = await space.untilWritten(() => openLevel(path, { createIfMissing: create }))
+  return new LevelEngine(path, database, mark, space)
 }
 
 class LevelEngine implements Engine {
   readonly path: string
   readonly mark: MarkFile
-  private readonly room: DiskRoom
+  private readonly space: DiskBudget
   private database: Level<Uint8Array, Uint8Array>
   /**
    * Writes run one after the other. After a full disk has cut a record short, LevelDB would lose the record behind it.
@@ -66,11 +66,11 @@ class LevelEngine implements Engine {
   private isTorn = false
   private failure: CodedError | undefined
 
-  constructor(path: string, database: Level<Uint8Array, Uint8Array>, mark: MarkFile, room: DiskRoom) {
+  constructor(path: string, database: Level<Uint8Array, Uint8Array>, mark: MarkFile, space: DiskBudget) {
     this.path = path
     this.database = database
     this.mark = mark
-    this.room = room
+    this.space = space
   }
 
   async scan(prefix: number, visit: Visitor): Promise<void> {
@@ -103,7 +103,7 @@ class LevelEngine implements Engine {
   }
 
   stopWaiting(): void {
-    this.room.stopWaiting()
+    this.space.stopWaiting()
   }
 
   async close(): Promise<void> {
@@ -118,9 +118,9 @@ class LevelEngine implements Engine {
   private inTurn(change: (database: Level<Uint8Array, Uint8Array>) => Promise<void>): Promise<void> {
     const done = this.turn.then(async () => {
       if (this.failure !== undefined) throw this.failure
-      await this.room.keep()
+      await this.space.keep()
       try {
-        await this.room.untilWritten(() => this.try(change))
+        await this.space.untilWritten(() => this.try(change))
       } catch (cause) {
         this.failure = cause instanceof CodedError ? cause : this.writeFailed(cause)
         throw this.failure

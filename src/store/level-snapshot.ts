@@ -36,12 +36,12 @@ export class LevelSnapshot implements RecordSource {
   /** @param onDamage receives an error for every part that cannot be read. */
   static async read(path: string, onDamage: (damage: CodedError) => void): Promise<LevelSnapshot> {
     const snapshot = new LevelSnapshot(path)
-    const note = (isSound: boolean, what: string) => {
+    const marker = (isSound: boolean, what: string) => {
       if (!isSound) onDamage(corrupt(path, what))
     }
     await readFolder(path, onDamage, {
-      block: (block) => note(snapshot.addBlock(block), 'a block of a table, which cannot be read'),
-      batch: (batch) => note(snapshot.addBatch(batch), 'a batch of a log file, which cannot be read'),
+      block: (block) => marker(snapshot.addBlock(block), 'a block of a table, which cannot be read'),
+      batch: (batch) => marker(snapshot.addBatch(batch), 'a batch of a log file, which cannot be read'),
     })
     return snapshot
   }

@@ -12,7 +12,7 @@
  * only the lines that it had not yet handed to the system; a power cut also loses the last seconds that the system had
  * not written. People can read the files without a node.
  *
- * Rejected: a section of the database. Its batches are synced, or join synced ones, so events of a quiet node would
+ * Rejected: a section of the database. Its batches are synced, or join synced ones, so events of an idle node would
  * wait in memory for hours. They would count in the ledger, so one damaged event would keep a voter from starting. And
  * LevelDB would compact data that is soon thrown away.
  */

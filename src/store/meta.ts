@@ -1,7 +1,7 @@
 import type { BatchWriter } from './batch-writer.ts'
 import type { RecordSet } from './record-set.ts'
 
-/** Small named values of this node, such as its incarnation and its address book. All of them are held in memory. */
+/** Small named values of this node, such as its incarnation and its address table. All of them are held in memory. */
 export interface MetaStore {
   /** The value of the last `put` that resolved. */
   get(key: string): Uint8Array | undefined

@@ -8,7 +8,7 @@ import { assert, type CodedError } from '../base/index.ts'
 import type { HardState, LogBase, LogStore } from '../raft/index.ts'
 import type { JournalStore, OutputLogs } from '../task/index.ts'
 import { BatchWriter, together } from './batch-writer.ts'
-import { DiskRoom } from './disk-room.ts'
+import { DiskBudget } from './disk-budget.ts'
 import type { Engine } from './engine.ts'
 import { Journal } from './journal.ts'
 import type { Ledger } from './ledger.ts'
@@ -19,7 +19,7 @@ import { SegmentedLogs } from './output-logs.ts'
 import { RaftLog } from './raft-log.ts'
 import { corrupt } from './record.ts'
 import { RecordSet } from './record-set.ts'
-import { RejoinNote, type RejoinReason } from './rejoin-note.ts'
+import { RejoinMarker, type RejoinReason } from './rejoin-marker.ts'
 import { StateRecords } from './state-records.ts'
 import { judgeMark, migrate, readHead, writeHead } from './store-head.ts'
 
@@ -82,7 +82,7 @@ export interface OpenOptions {
    */
   readonly create: boolean
   /** Receives an error for output that could not be read, kept or removed. */
-  readonly onTrouble?: (error: unknown) => void
+  readonly onProblem?: (error: unknown) => void
   /**
    * Called when the database begins to wait for space on a full disk. Without this callback the write fails instead.
    */
@@ -93,7 +93,7 @@ export interface OpenOptions {
 interface Opened {
   readonly stores: Omit<NodeStores, 'outputs'>
   readonly writer: BatchWriter
-  readonly note: RejoinNote
+  readonly marker: RejoinMarker
 }
 
 /**
@@ -102,20 +102,20 @@ interface Opened {
  * `store.write_failed`
  */
 export async function openStores(path: string, options: OpenOptions): Promise<NodeStores> {
-  const { room, outputs } = await openOutputs(path, options)
-  const { stores } = await openOn(await openLevelEngine(path, options.create, room), options)
+  const { space, outputs } = await openOutputs(path, options)
+  const { stores } = await openOn(await openLevelEngine(path, options.create, space), options)
   return withOutputs(stores, outputs)
 }
 
 /** Opens the output logs beside the database in the folder `path`, and the disk space that they share with it. */
 export async function openOutputs(
   path: string,
-  { onFull, onTrouble }: Pick<OpenOptions, 'onFull' | 'onTrouble'>,
-): Promise<{ readonly room: DiskRoom; readonly outputs: Ends<SegmentedLogs> }> {
-  const room = DiskRoom.of(dirname(path), onFull)
+  { onFull, onProblem }: Pick<OpenOptions, 'onFull' | 'onProblem'>,
+): Promise<{ readonly space: DiskBudget; readonly outputs: Ends<SegmentedLogs> }> {
+  const space = DiskBudget.of(dirname(path), onFull)
   const folder = (end: string) => new OutputFolder(join(dirname(path), 'output', end))
   const files = { submitter: folder('submitter'), worker: folder('worker') }
-  return { room, outputs: await openLogs(files, room, onTrouble) }
+  return { space, outputs: await openLogs(files, space, onProblem) }
 }
 
 type Ends<Value> = { readonly [End in 'submitter' | 'worker']: Value }
@@ -123,12 +123,12 @@ type Ends<Value> = { readonly [End in 'submitter' | 'worker']: Value }
 /** Reads only the names and sizes of the files. */
 export async function openLogs(
   files: Ends<OutputFiles>,
-  room: DiskRoom,
-  onTrouble: OpenOptions['onTrouble'],
+  space: DiskBudget,
+  onProblem: OpenOptions['onProblem'],
 ): Promise<Ends<SegmentedLogs>> {
   // The submitter's output is kept for later reading and gives way first. The worker's output still has to be sent.
-  const submitter = await SegmentedLogs.open({ files: files.submitter, room, onTrouble })
-  const worker = await SegmentedLogs.open({ files: files.worker, room, onTrouble })
+  const submitter = await SegmentedLogs.open({ files: files.submitter, space, onProblem })
+  const worker = await SegmentedLogs.open({ files: files.worker, space, onProblem })
   return { submitter, worker }
 }
 
@@ -163,11 +163,11 @@ async function begin(engine: Engine, { create }: OpenOptions): Promise<Ledger> {
 
 async function assemble(engine: Engine, ledger: Ledger): Promise<Opened> {
   const writer = new BatchWriter(engine, ledger)
-  const note = await RejoinNote.open(engine, ledger)
+  const marker = await RejoinMarker.open(engine, ledger)
   const submitted = await RecordSet.open(engine, 'submitterJournal', ledger)
   const worked = await RecordSet.open(engine, 'workerJournal', ledger)
   const state = await StateRecords.open(engine, writer, ledger)
-  const isBarred = () => note.reason !== undefined
+  const isBarred = () => marker.reason !== undefined
   const log = await RaftLog.open({
     engine,
     writer,
@@ -183,13 +183,14 @@ async function assemble(engine: Engine, ledger: Ledger): Promise<Opened> {
     meta: await MetaRecords.open(writer, await RecordSet.open(engine, 'meta', ledger)),
     rejoin: {
       get reason() {
-        return note.reason
+        return marker.reason
       },
       get isPending() {
         return isBarred()
       },
-      begin: () => log.exclusively(() => note.set('older')),
-      done: (hardState, base) => log.exclusively(() => together(log.restart(hardState, base), note.clear())),
+      begin: () => log.exclusively(() => marker.set('older')),
+      done: (hardState, base) =>
+        log.exclusively(() => together(log.restart(hardState, base), marker.clear())),
     },
     installSnapshot: async ({ hardState, base, records }) => {
       assert(!isBarred(), 'a store that has forgotten something takes no part before it has rejoined')
@@ -199,5 +200,5 @@ async function assemble(engine: Engine, ledger: Ledger): Promise<Opened> {
     stopWaiting: () => writer.stopWaiting(),
     close: () => writer.close(),
   }
-  return { stores, writer, note }
+  return { stores, writer, marker }
 }

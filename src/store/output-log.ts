@@ -36,9 +36,9 @@ interface SegmentedLogInit {
   /** Called when the files of this log have grown by this many bytes (negative: shrunk). */
   readonly grown: (bytes: number) => void
   /** Called before each write. @returns whether there is space for it */
-  readonly makeRoom: () => Promise<boolean>
+  readonly makeSpace: () => Promise<boolean>
   /** Receives an error when a file could not be read, written or removed. */
-  readonly onTrouble: (error: unknown) => void
+  readonly onProblem: (error: unknown) => void
 }
 
 /** Output, or a number of bytes of it that will never arrive. */
@@ -106,8 +106,8 @@ export class SegmentedLog implements OutputLog {
   async read(from: number, bytesMax: number): Promise<readonly OutputPiece[]> {
     const pieces: OutputPiece[] = []
     let at = Math.max(from, this.begin)
-    let room = bytesMax
-    while (room > 0 && at < this.written) {
+    let space = bytesMax
+    while (space > 0 && at < this.written) {
       const next = this.segments.findIndex(({ begin }) => begin > at)
       const segment = this.segments.at(next === -1 ? -1 : next - 1)
       // The segments up to `at` were removed during the read.
@@ -116,8 +116,8 @@ export class SegmentedLog implements OutputLog {
         continue
       }
       const end = next === -1 ? this.written : present(this.segments[next], 'next segment').begin
-      const found = await this.reader.read(segment, at, end, room)
-      for (const piece of found) room -= piece.chunk.length
+      const found = await this.reader.read(segment, at, end, space)
+      for (const piece of found) space -= piece.chunk.length
       pieces.push(...found)
       const last = found.at(-1)
       if (last !== undefined) at = last.offset + last.chunk.length
@@ -182,14 +182,14 @@ export class SegmentedLog implements OutputLog {
     // Chunks that are appended in the same turn of the event loop go into the same write.
     await Promise.resolve()
     while (this.waiting.length > 0) {
-      // This runs outside `exclusively`, because making room may remove output of this log, which needs its turn.
-      const hasRoom = await this.init.makeRoom()
-      await this.exclusively(() => this.writeGroup(hasRoom))
+      // This runs outside `exclusively`, because making space may remove output of this log, which needs its turn.
+      const hasSpace = await this.init.makeSpace()
+      await this.exclusively(() => this.writeGroup(hasSpace))
     }
     this.draining = undefined
   }
 
-  private async writeGroup(hasRoom: boolean): Promise<void> {
+  private async writeGroup(hasSpace: boolean): Promise<void> {
     await this.ready()
     const first = this.waiting[0]
     if (first !== undefined && 'missing' in first) {
@@ -198,7 +198,7 @@ export class SegmentedLog implements OutputLog {
       return first.settle.resolve(true)
     }
     const group = this.takeGroup()
-    const isKept = hasRoom && (await this.keep(group))
+    const isKept = hasSpace && (await this.keep(group))
     for (const { chunk } of group) this.next += chunk.length
     if (isKept) this.written = this.next
     for (const { settle } of group) settle.resolve(isKept)
@@ -224,7 +224,7 @@ export class SegmentedLog implements OutputLog {
       await this.write(group)
       this.isFailing = false
     } catch (thrown) {
-      if (!this.isFailing) this.init.onTrouble(thrown)
+      if (!this.isFailing) this.init.onProblem(thrown)
       this.isFailing = true
     }
     return !this.isFailing
@@ -272,7 +272,7 @@ export class SegmentedLog implements OutputLog {
   private async removeFile({ name, bytes }: Segment): Promise<void> {
     this.init.grown(-bytes)
     // If this fails, the file takes up space until the next start finds it again.
-    await this.init.files.remove(name).catch(this.init.onTrouble)
+    await this.init.files.remove(name).catch(this.init.onProblem)
   }
 
   private exclusively<Value>(work: () => Promise<Value>): Promise<Value> {
@@ -297,7 +297,7 @@ export class SegmentedLog implements OutputLog {
     } catch (thrown) {
       // The file stays on the disk for a later start that may be able to read it.
       this.segments.pop()
-      this.init.onTrouble(thrown)
+      this.init.onProblem(thrown)
     }
     this.written = this.next
   }

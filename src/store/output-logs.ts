@@ -9,7 +9,7 @@
  */
 import { assert, LIMITS } from '../base/index.ts'
 import type { OutputLog, OutputLogs } from '../task/index.ts'
-import type { DiskRoom } from './disk-room.ts'
+import type { DiskBudget } from './disk-budget.ts'
 import type { OutputFiles } from './output-files.ts'
 import { type OutputBounds, SegmentedLog } from './output-log.ts'
 import type { Segment } from './segment-reader.ts'
@@ -18,9 +18,9 @@ interface OutputLogsInit {
   readonly files: OutputFiles
   readonly bounds?: Partial<OutputBounds>
   /** The space on the disk of `files`, which the database uses as well. */
-  readonly room?: DiskRoom
+  readonly space?: DiskBudget
   /** Receives an error when a file could not be read, written or removed. */
-  readonly onTrouble?: ((error: unknown) => void) | undefined
+  readonly onProblem?: ((error: unknown) => void) | undefined
 }
 
 const BOUNDS: OutputBounds = {
@@ -37,26 +37,26 @@ const NAME = /^(.+)\.(\d{16})\.out$/
 export class SegmentedLogs implements OutputLogs {
   private readonly files: OutputFiles
   private readonly bounds: OutputBounds
-  private readonly room: DiskRoom | undefined
-  private readonly onTrouble: (error: unknown) => void
+  private readonly space: DiskBudget | undefined
+  private readonly onProblem: (error: unknown) => void
   /** Sorted by the last write, the oldest first. */
   private readonly logs = new Map<string, SegmentedLog>()
   private readonly removing = new Map<string, Promise<void>>()
   private bytes = 0
   private reclaiming: Promise<void> | undefined
 
-  private constructor({ files, bounds, room, onTrouble }: OutputLogsInit) {
+  private constructor({ files, bounds, space, onProblem }: OutputLogsInit) {
     this.files = files
-    this.room = room
+    this.space = space
     this.bounds = { ...BOUNDS, ...bounds }
-    this.onTrouble = onTrouble ?? (() => undefined)
+    this.onProblem = onProblem ?? (() => undefined)
   }
 
   /** Reads only the names and sizes of the files. @throws CodedError `store.unreadable` */
   static async open(init: OutputLogsInit): Promise<SegmentedLogs> {
     const logs = new SegmentedLogs(init)
     await logs.find()
-    init.room?.add(() => logs.free())
+    init.space?.add(() => logs.free())
     return logs
   }
 
@@ -109,17 +109,17 @@ export class SegmentedLogs implements OutputLogs {
   }
 
   private add(key: string, found: Segment[]): SegmentedLog {
-    const { files, bounds, onTrouble } = this
+    const { files, bounds, onProblem } = this
     const fileName = escaped(key)
     assert(fileName.length <= NAME_CHARS_MAX, 'the key of an output log fits a file name')
     const log = new SegmentedLog({
       files,
       bounds,
       found,
-      onTrouble,
+      onProblem,
       nameOf: (begin) => `${fileName}.${String(begin).padStart(OFFSET_DIGITS, '0')}.out`,
       grown: (bytes) => this.grown(key, log, bytes),
-      makeRoom: async () => (await this.room?.make()) ?? true,
+      makeSpace: async () => (await this.space?.make()) ?? true,
     })
     this.logs.set(key, log)
     return log
@@ -135,7 +135,7 @@ export class SegmentedLogs implements OutputLogs {
     // This runs in the background, because it changes other logs, and an append to this one need not wait for it.
     if (this.bytes > this.bounds.logsBytesMax)
       this.reclaiming ??= this.reclaim()
-        .catch(this.onTrouble)
+        .catch(this.onProblem)
         .then(() => {
           this.reclaiming = undefined
         })

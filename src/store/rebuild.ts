@@ -4,7 +4,7 @@
  * back (`Rejoin`).
  *
  * The new store is created beside the old one and then renamed into its place. The old one is never deleted but moved
- * aside, so that its damage can be examined. A crash during this leaves either the old store, which may lack its mark,
+ * away, so that its damage can be examined. A crash during this leaves either the old store, which may lack its mark,
  * or no store and a finished new one beside it, which the next attempt moves into place.
  */
 import { access, rename } from 'node:fs/promises'
@@ -50,9 +50,9 @@ export async function rebuildForRejoin(path: string): Promise<RebuildReport> {
   if ((await exists(path)) || !(await exists(fresh))) {
     const kept = await salvage(path, lost)
     await removeStores(fresh)
-    const { room } = await openOutputs(path, {})
-    await rebuildOn(await openLevelEngine(fresh, true, room), kept)
-    movedTo = await moveAside(path)
+    const { space } = await openOutputs(path, {})
+    await rebuildOn(await openLevelEngine(fresh, true, space), kept)
+    movedTo = await moveAway(path)
   }
   await moveIfThere(markPath(fresh), markPath(path))
   await moveIfThere(fresh, path)
@@ -63,11 +63,11 @@ export async function rebuildForRejoin(path: string): Promise<RebuildReport> {
 async function salvage(path: string, lost: string[]): Promise<Kept> {
   if (await exists(path)) await requireFree(path)
   else lost.push('the database is missing')
-  const note = (damage: CodedError) => lost.push(damage.message)
-  const snapshot = await LevelSnapshot.read(path, note)
+  const marker = (damage: CodedError) => lost.push(damage.message)
+  const snapshot = await LevelSnapshot.read(path, marker)
   const head = await headOf(snapshot, undefined, () => undefined)
   if (head === undefined) lost.push('the ledger cannot be read: nobody can say whether more is missing')
-  const kept = (section: NamedSection) => readNamed(snapshot, section, head, note)
+  const kept = (section: NamedSection) => readNamed(snapshot, section, head, marker)
   return {
     meta: await kept('meta'),
     submitterJournal: await kept('submitterJournal'),
@@ -80,9 +80,9 @@ export async function rebuildOn(
   engine: Engine,
   { meta, submitterJournal, workerJournal }: Kept,
 ): Promise<void> {
-  const { stores, writer, note } = await openOn(engine, { create: true })
+  const { stores, writer, marker } = await openOn(engine, { create: true })
   try {
-    await writer.write(note.set('lost'))
+    await writer.write(marker.set('lost'))
     for (const [key, value] of meta) await stores.meta.put(key, value)
     await fill(stores.submitterJournal, submitterJournal)
     await fill(stores.workerJournal, workerJournal)
@@ -101,12 +101,12 @@ async function fill(journal: JournalStore, records: ReadonlyMap<string, Uint8Arr
  * Moves the mark first. If a crash separates the two, both halves are refused: a database without its mark, and a mark
  * without its database.
  */
-async function moveAside(path: string): Promise<string | undefined> {
+async function moveAway(path: string): Promise<string | undefined> {
   let number = 1
   while ((await exists(damaged(path, number))) || (await exists(markPath(damaged(path, number))))) number += 1
-  const aside = damaged(path, number)
-  await moveIfThere(markPath(path), markPath(aside))
-  return (await moveIfThere(path, aside)) ? aside : undefined
+  const moved = damaged(path, number)
+  await moveIfThere(markPath(path), markPath(moved))
+  return (await moveIfThere(path, moved)) ? moved : undefined
 }
 
 const damaged = (path: string, number: number): string => `${path}.damaged-${number}`

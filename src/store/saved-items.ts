@@ -3,7 +3,7 @@ import { conform, decode, type Logger, toCodedError } from '../base/index.ts'
 import type { MetaStore } from './meta.ts'
 
 /**
- * Loads a list that an earlier life of this node saved. Items that cannot be read are left out and logged: another
+ * Loads a list that an earlier incarnation of this node saved. Items that cannot be read are left out and logged: another
  * version may have written them. (The store finds damage of the disk earlier.)
  * @param what names one item.
  */

@@ -31,13 +31,13 @@ export async function readSection(
   let count = 0
   let digest = 0
   let damaged = 0
-  const note: OnDamage = (damage) => {
+  const marker: OnDamage = (damage) => {
     damaged += 1
     onDamage(damage)
   }
   await source.scan(PREFIX[section], (key, value) => {
     count += 1
-    guarded(note, () => {
+    guarded(marker, () => {
       const name = nameOf(key)
       if (name === undefined) throw corrupt(path, `the name of a ${noun} is not text`)
       const record = unseal(path, name === '' ? noun : `${noun} ${name}`, key, value)

@@ -49,19 +49,19 @@ export class SegmentReader {
     const isKnown = known?.segment === segment
     let place = isKnown ? known.at : 0
     let offset = isKnown ? from : segment.begin
-    let room = bytesMax
-    while (room > 0 && offset < end && place < segment.bytes) {
+    let space = bytesMax
+    while (space > 0 && offset < end && place < segment.bytes) {
       const blockMax = Math.min(LIMITS.outputReadBytesMax, segment.bytes - place)
       const block = await this.files.read(segment.name, place, blockMax)
       let at = 0
-      while (room > 0 && offset < end) {
+      while (space > 0 && offset < end) {
         const frame = decodeFrame(block, at)
         if (frame === undefined) break
         const { stream, chunk } = frame
         const skip = Math.max(0, from - offset)
         if (skip < chunk.length) {
           pieces.push({ stream, offset: offset + skip, chunk: chunk.subarray(skip) })
-          room -= chunk.length - skip
+          space -= chunk.length - skip
         }
         at += FRAME_HEADER_BYTES + chunk.length
         offset += chunk.length

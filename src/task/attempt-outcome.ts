@@ -7,18 +7,18 @@
 
 import type { Reason } from '../base/index.ts'
 import { sleepBehind } from './after-sleep.ts'
-import { countStop, isContainerTrouble, mayBeginAgain, whyNotAgain } from './beginning-again.ts'
+import { countStop, isContainerProblem, mayBeginAgain, whyNotAgain } from './beginning-again.ts'
 import type { FallbackWait } from './fallback-wait.ts'
 import { nextRetry } from './holds.ts'
 import { type EndCause, isAboutTheTask, type Outcome } from './messages.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
 import type { Result } from './offer-events.ts'
-import type { RecordKeeper } from './record-keeper.ts'
 import { LATE_MS } from './run-states.ts'
+import type { TaskRecorder } from './task-recorder.ts'
 import { filesOf, isMember } from './work.ts'
 
 interface OutcomeParts {
-  readonly book: RecordKeeper
+  readonly recorder: TaskRecorder
   readonly attempt: NewestAttempt
   readonly fallback: FallbackWait
   readonly place: (why: { readonly detail: string }) => void
@@ -42,11 +42,11 @@ export class AttemptOutcome {
 
   /** @returns whether the result counted. A result does not count when its attempt was given up before it arrived. */
   take(result: Result): boolean {
-    const { book, attempt } = this.parts
+    const { recorder, attempt } = this.parts
     const { outcome } = result
     // The worker of a member cancels it when another member is gone.
     const mayBeCancelled =
-      book.record.cancelRequested || isMember(book.record.work) || outcome.isCancelledHere === true
+      recorder.record.cancelRequested || isMember(recorder.record.work) || outcome.isCancelledHere === true
     // A cancel because of a stale lease ends only the attempt, not the task.
     const isFinal = isAboutTheTask(outcome.cause) && (outcome.cause !== 'cancelled' || mayBeCancelled)
     if (!isFinal) attempt.change({ outcome })
@@ -54,10 +54,10 @@ export class AttemptOutcome {
     const agoMs = this.ageOf(result)
     if (!isFinal && agoMs !== undefined) attempt.change({ isReportedLate: true })
     if (result.starts > 0) attempt.started(agoMs && agoMs + (outcome.ranMs ?? 0))
-    if (result.starts > 0 && book.record.state === 'offered') book.enter('running', {})
+    if (result.starts > 0 && recorder.record.state === 'offered') recorder.enter('running', {})
     attempt.endOutput(outcome.outputBytes)
     if (outcome.inputBytes !== undefined) attempt.readInput(outcome.inputBytes)
-    if (outcome.quiet) attempt.markQuiet()
+    if (outcome.quiet) attempt.markTerminated()
     if (isFinal) this.complete(outcome, agoMs)
     else this.goOnAfter(outcome)
     attempt.acknowledge(result)
@@ -66,51 +66,55 @@ export class AttemptOutcome {
 
   /** The message may itself have waited in a connection to a machine that slept, so the known start counts as well. */
   private ageOf({ ended_ago_ms: toldMs = 0, outcome: { ranMs } }: Result): number | undefined {
-    const { book, attempt } = this.parts
+    const { recorder, attempt } = this.parts
     const start = attempt.current.started
-      ? book.record.runs.findLast(({ state }) => state === 'start')
+      ? recorder.record.runs.findLast(({ state }) => state === 'start')
       : undefined
-    const agoMs = Math.max(toldMs, start && ranMs !== undefined ? book.now.wall - start.atUnixMs - ranMs : 0)
+    const agoMs = Math.max(
+      toldMs,
+      start && ranMs !== undefined ? recorder.now.wall - start.atUnixMs - ranMs : 0,
+    )
     return agoMs < LATE_MS ? undefined : agoMs
   }
 
   private complete(outcome: Outcome, agoMs: number | undefined): void {
-    const { book, attempt, fallback } = this.parts
+    const { recorder, attempt, fallback } = this.parts
     // The worker was taken for lost, but nothing was interrupted.
-    if (fallback.isWaiting) book.update({ reason: attempt.reason })
+    if (fallback.isWaiting) recorder.update({ reason: attempt.reason })
     if (this.beginsRetry(outcome)) return
-    const isOutdated = outcome.errorCode === 'files.changed' && book.record.folder?.followsChanges === true
-    if (isOutdated && !book.record.cancelRequested && mayBeginAgain(book.record))
+    const isOutdated =
+      outcome.errorCode === 'files.changed' && recorder.record.folder?.followsChanges === true
+    if (isOutdated && !recorder.record.cancelRequested && mayBeginAgain(recorder.record))
       return this.placeAgain(outcome, 'its folder has changed before it arrived')
     if (this.triesAnotherEngine(outcome)) return
-    book.update({ outcome })
+    recorder.update({ outcome })
     const { cause, error, exitCode } = outcome
     const unproven = outcome.quiet ? undefined : error
-    if (cause === 'cancelled') return book.cancelled(outcome.isCancelledHere ? error : unproven, agoMs)
-    if (cause === 'timeout') return book.finish('failed', { reason: 'timed_out', error, agoMs })
-    if (cause === 'spawn-failed') return book.finish('failed', { reason: 'cannot_start', error })
-    if (outcome.outOfMemory) return book.finish('failed', { reason: 'out_of_memory', error, agoMs })
-    book.finish(exitCode === 0 ? 'completed' : 'failed', { error: unproven, agoMs })
+    if (cause === 'cancelled') return recorder.cancelled(outcome.isCancelledHere ? error : unproven, agoMs)
+    if (cause === 'timeout') return recorder.finish('failed', { reason: 'timed_out', error, agoMs })
+    if (cause === 'spawn-failed') return recorder.finish('failed', { reason: 'cannot_start', error })
+    if (outcome.outOfMemory) return recorder.finish('failed', { reason: 'out_of_memory', error, agoMs })
+    recorder.finish(exitCode === 0 ? 'completed' : 'failed', { error: unproven, agoMs })
   }
 
   private triesAnotherEngine(outcome: Outcome): boolean {
-    const { book, attempt } = this.parts
-    const { on, cancelRequested, refusedBy } = book.record
-    if (on !== undefined || cancelRequested || !mayBeginAgain(book.record) || !outcome.quiet) return false
-    if (!isContainerTrouble(outcome)) return false
+    const { recorder, attempt } = this.parts
+    const { on, cancelRequested, refusedBy } = recorder.record
+    if (on !== undefined || cancelRequested || !mayBeginAgain(recorder.record) || !outcome.quiet) return false
+    if (!isContainerProblem(outcome)) return false
     const { peer, nodeId } = attempt.current
-    book.update({ refusedBy: [...refusedBy, peer] })
+    recorder.update({ refusedBy: [...refusedBy, peer] })
     this.placeAgain(outcome, `it could not start on ${nodeId}: ${outcome.error}`)
     return true
   }
 
   private beginsRetry(outcome: Outcome): boolean {
-    const { book, attempt } = this.parts
-    const retries = nextRetry(book.record, outcome, book.now.wall)
+    const { recorder, attempt } = this.parts
+    const retries = nextRetry(recorder.record, outcome, recorder.now.wall)
     if (retries === undefined) return false
     const { nodeId } = attempt.current
     const { exitCode, signal, outOfMemory } = outcome
-    book.update({ retries, error: undefined })
+    recorder.update({ retries, error: undefined })
     const how = outOfMemory ? 'for lack of memory' : `with ${signal ?? `exit code ${exitCode}`}`
     const detail =
       outcome.cause === 'exited'
@@ -122,32 +126,33 @@ export class AttemptOutcome {
 
   /** The worker takes the outcome for final, and leaves a lease that it has not renewed to this node. */
   private placeAgain(outcome: Outcome, detail: string): void {
-    const { book, attempt, place } = this.parts
+    const { recorder, attempt, place } = this.parts
     attempt.change({ outcome })
     const { leaseId } = attempt.current
-    if (leaseId !== undefined) book.do({ type: 'take-back-lease', leaseId })
+    if (leaseId !== undefined) recorder.do({ type: 'take-back-lease', leaseId })
     place({ detail })
   }
 
   private goOnAfter(outcome: Outcome): void {
-    const { book, attempt, fallback } = this.parts
-    if (book.record.cancelRequested && outcome.quiet) return book.cancelled()
+    const { recorder, attempt, fallback } = this.parts
+    if (recorder.record.cancelRequested && outcome.quiet) return recorder.cancelled()
     if (attempt.needsReport) return this.endsUnproven(outcome)
-    this.noteHowItEnded(outcome)
+    this.recordHowItEnded(outcome)
     const isAfterSleep = this.sleepBehind(outcome) !== undefined
-    book.update(countStop(book.record, outcome, isAfterSleep))
+    recorder.update(countStop(recorder.record, outcome, isAfterSleep))
     // Its files or its image were still on their way, so no machine has done anything yet.
-    const { work, demand } = book.record
+    const { work, demand } = recorder.record
     const isUnbegun =
       (filesOf(work) ?? demand.resources?.image) !== undefined && !attempt.current.started && outcome.quiet
-    if (isUnbegun && mayBeginAgain(book.record)) return this.parts.place({ detail: this.hadToStop(outcome) })
+    if (isUnbegun && mayBeginAgain(recorder.record))
+      return this.parts.place({ detail: this.hadToStop(outcome) })
     if (attempt.isAtHome) return this.endedAtHome(outcome)
     if (outcome.cause === 'submitter-lost' && outcome.quiet && this.wasRestarted)
-      return book.finish('failed', { reason: 'submitter_restarted', error: this.hadToStop(outcome) })
+      return recorder.finish('failed', { reason: 'submitter_restarted', error: this.hadToStop(outcome) })
     fallback.begin(isAfterSleep ? 'machine_slept' : reasonOfEnd(outcome.cause), this.hadToStop(outcome))
   }
 
-  private noteHowItEnded({ cause, quiet }: Outcome): void {
+  private recordHowItEnded({ cause, quiet }: Outcome): void {
     const { attempt } = this.parts
     const { started, bound } = attempt.current
     // A restarted worker may have started the command without a trace in its journal.
@@ -159,19 +164,19 @@ export class AttemptOutcome {
 
   /** No lease ends what is left of a bound attempt, so no other attempt may begin beside it. */
   private endsUnproven(outcome: Outcome): void {
-    const { book, attempt } = this.parts
-    book.update({ outcome })
+    const { recorder, attempt } = this.parts
+    recorder.update({ outcome })
     attempt.change({ outcome: undefined })
     const error = this.hadToStop(outcome)
-    if (book.record.cancelRequested) return book.cancelled(error)
-    book.finish('failed', { reason: attempt.isAtHome ? 'local_execution_ended' : 'worker_lost', error })
+    if (recorder.record.cancelRequested) return recorder.cancelled(error)
+    recorder.finish('failed', { reason: attempt.isAtHome ? 'local_execution_ended' : 'worker_lost', error })
   }
 
   /** A detached task continues after its node restarted or had to stop the execution. */
   private endedAtHome(outcome: Outcome): void {
-    const { book, fallback, place } = this.parts
-    const { attached } = book.record
-    const mayGoOn = mayBeginAgain(book.record)
+    const { recorder, fallback, place } = this.parts
+    const { attached } = recorder.record
+    const mayGoOn = mayBeginAgain(recorder.record)
     const detail = this.hadToStop(outcome)
     // This holds for a cancelled task too: no end is reported while something may still execute.
     if (!outcome.quiet) return fallback.begin('local_execution_ended', detail)
@@ -181,20 +186,20 @@ export class AttemptOutcome {
     if (attached && isAccident && mayGoOn) return fallback.begin('local_execution_ended', detail)
     if (!attached && mayGoOn) return place({ detail })
     const reason = outcome.cause === 'worker-restarted' ? 'submitter_restarted' : 'local_execution_ended'
-    book.finish('failed', { reason, error: detail })
+    recorder.finish('failed', { reason, error: detail })
   }
 
   private hadToStop(outcome: Outcome): string {
-    const { attempt, book } = this.parts
+    const { attempt, recorder } = this.parts
     const { cause, error = cause } = outcome
     const slept = this.sleepBehind(outcome)
-    const stopped = `${attempt.current.nodeId} had to stop: ${error}${whyNotAgain(book.record, outcome)}`
+    const stopped = `${attempt.current.nodeId} had to stop: ${error}${whyNotAgain(recorder.record, outcome)}`
     return slept === undefined ? stopped : `${slept}: ${stopped}`
   }
 
   private sleepBehind(outcome: Outcome): string | undefined {
-    const { attempt, book } = this.parts
-    return sleepBehind(outcome, attempt.isAtHome ? 'this machine' : attempt.current.nodeId, book.now)
+    const { attempt, recorder } = this.parts
+    return sleepBehind(outcome, attempt.isAtHome ? 'this machine' : attempt.current.nodeId, recorder.now)
   }
 }
 

@@ -18,7 +18,7 @@ const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
 ])
 
 /** They are about one machine's engine, images or network, and nothing of the command has run. */
-const CONTAINER_TROUBLES: ReadonlySet<string | undefined> = new Set([
+const CONTAINER_PROBLEMS: ReadonlySet<string | undefined> = new Set([
   'container.no_engine',
   'container.engine_failed',
   'container.no_image',
@@ -28,8 +28,8 @@ const CONTAINER_TROUBLES: ReadonlySet<string | undefined> = new Set([
   'container.no_limits',
 ] satisfies ErrorCode[])
 
-export const isContainerTrouble = (outcome: Outcome | undefined): outcome is Outcome =>
-  outcome?.cause === 'spawn-failed' && CONTAINER_TROUBLES.has(outcome.errorCode)
+export const isContainerProblem = (outcome: Outcome | undefined): outcome is Outcome =>
+  outcome?.cause === 'spawn-failed' && CONTAINER_PROBLEMS.has(outcome.errorCode)
 
 export function mayBeginAgain(record: TaskRecord): boolean {
   const { work, attempts, declined = 0, stops, retries, inputRead = 0 } = record
@@ -66,7 +66,7 @@ export function countStop(
   { cause, quiet }: Outcome,
   isAfterSleep: boolean,
 ): Pick<TaskRecord, 'stops'> {
-  // An end that is not proven quiet may be reported a second time, and a laptop may sleep every night during a long
+  // An end that is not proven terminated may be reported a second time, and a laptop may sleep every night during a long
   // task: neither counts.
   return { stops: quiet && !isAfterSleep && BY_THE_MESH.has(cause) ? [...stops, cause] : stops }
 }

@@ -9,11 +9,11 @@ import { BIND_CAUSES, type BindCause } from './binding.ts'
 import { mayRunText } from './earlier-attempts.ts'
 import type { FallbackWait } from './fallback-wait.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
-import type { RecordKeeper } from './record-keeper.ts'
 import type { Review } from './submitter-events.ts'
+import type { TaskRecorder } from './task-recorder.ts'
 
 export class BoundAttempt {
-  private readonly book: RecordKeeper
+  private readonly recorder: TaskRecorder
   private readonly attempt: NewestAttempt
   private readonly fallback: FallbackWait
   /** The boot clock at which this node, awake, began to wait for the worker of a task whose deadline has passed. */
@@ -21,8 +21,8 @@ export class BoundAttempt {
   /** The number of the attempt whose worker could not renew its lease. The next review binds it. */
   private unrenewed: number | undefined
 
-  constructor(book: RecordKeeper, attempt: NewestAttempt, fallback: FallbackWait) {
-    this.book = book
+  constructor(recorder: TaskRecorder, attempt: NewestAttempt, fallback: FallbackWait) {
+    this.recorder = recorder
     this.attempt = attempt
     this.fallback = fallback
   }
@@ -32,8 +32,8 @@ export class BoundAttempt {
     const { canBind, bound, nodeId } = this.attempt.current
     if (canBind !== true || bound !== undefined || !this.attempt.mayExecute) return
     this.attempt.change({ bound: cause })
-    this.book.mustWrite()
-    this.book.note({ detail: `bound to ${nodeId}, because ${BIND_CAUSES[cause]}` })
+    this.recorder.mustWrite()
+    this.recorder.addHistory({ detail: `bound to ${nodeId}, because ${BIND_CAUSES[cause]}` })
   }
 
   notRenewed(): void {
@@ -44,8 +44,8 @@ export class BoundAttempt {
     const { awaySinceUnixMs, nodeId } = this.attempt.current
     this.attempt.offerAgainOnContact()
     if (awaySinceUnixMs !== undefined) return
-    const { wall, sleptMs = 0 } = this.book.now
-    const since = unixMs(Math.max(wall - sleptMs, this.book.record.createdUnixMs))
+    const { wall, sleptMs = 0 } = this.recorder.now
+    const since = unixMs(Math.max(wall - sleptMs, this.recorder.record.createdUnixMs))
     this.attempt.change({ awaySinceUnixMs: since })
     const detail = `${nodeId} has been out of reach since ${momentText(since)}; the task is bound to it and waits for it`
     this.tell('worker_away', detail)
@@ -73,15 +73,15 @@ export class BoundAttempt {
   /** Ends the task without proof that nothing of it runs. Its worker ends it when it is back. */
   abandon(state: 'cancelled' | 'failed', reason: Reason, why: string): void {
     const { nodeId } = this.attempt.current
-    this.book.update({ isAbandoned: true })
-    this.book.finish(state, { reason, error: `${why}; ${mayRunText(nodeId)}` })
+    this.recorder.update({ isAbandoned: true })
+    this.recorder.finish(state, { reason, error: `${why}; ${mayRunText(nodeId)}` })
   }
 
   /** The worker ends the command at the deadline. One that is back soon may still bring a result from before it. */
   private endWhenOverdue(): void {
-    const { deadlineUnixMs = Number.POSITIVE_INFINITY, cancelRequested } = this.book.record
+    const { deadlineUnixMs = Number.POSITIVE_INFINITY, cancelRequested } = this.recorder.record
     const { awaySinceUnixMs, nodeId } = this.attempt.current
-    const { wall, boot, sleptMs } = this.book.now
+    const { wall, boot, sleptMs } = this.recorder.now
     if (awaySinceUnixMs === undefined || wall < deadlineUnixMs || sleptMs !== undefined) {
       this.overdueSince = undefined
       return
@@ -89,7 +89,7 @@ export class BoundAttempt {
     this.overdueSince ??= boot
     if (boot - this.overdueSince < LIMITS.overdueWorkerMsMax) return
     const why = `the deadline passed while ${nodeId} was out of reach`
-    if (cancelRequested) this.abandon('cancelled', this.book.cancelReason, why)
+    if (cancelRequested) this.abandon('cancelled', this.recorder.cancelReason, why)
     else this.abandon('failed', 'timed_out', why)
   }
 
@@ -102,8 +102,8 @@ export class BoundAttempt {
   }
 
   private tell(reason: Reason, detail: string): void {
-    this.book.update({ reason })
-    this.book.mustWrite()
-    this.book.note({ reason, detail })
+    this.recorder.update({ reason })
+    this.recorder.mustWrite()
+    this.recorder.addHistory({ reason, detail })
   }
 }

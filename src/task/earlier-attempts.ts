@@ -5,36 +5,37 @@
 import { LIMITS, type PeerId } from '../base/index.ts'
 import { attemptNameIn, isSameAttempt } from './attempt-name.ts'
 import type { Outcome, TaskMessage } from './messages.ts'
-import type { RecordKeeper } from './record-keeper.ts'
 import { cancelMessage, resultAckMessage } from './submitter-messages.ts'
-import type { ComeHome, EarlierAttempt, TaskRecord } from './task-record.ts'
+import type { DownloadState, EarlierAttempt, TaskRecord } from './task-record.ts'
+import type { TaskRecorder } from './task-recorder.ts'
 
 /** Adds the newest attempt to the earlier ones, unless nothing more can come of it. */
-export function setAttemptAside(book: RecordKeeper): void {
-  const { attempt, earlier = [] } = book.record
+export function archiveAttempt(recorder: TaskRecorder): void {
+  const { attempt, earlier = [] } = recorder.record
   if (attempt?.number === undefined || attempt.isUnbegun === true) return
   const { number, peer, nodeId, leaseId, serial, outputBase, outputBytes, outcome } = attempt
   if (outcome !== undefined && (outcome.files?.files ?? 0) === 0) return
   if (earlier.some((one) => one.number === number)) return
   const kept = { number, peer, nodeId, leaseId, serial, outputBase, outputBytes, outcome }
-  book.update({ earlier: [...earlier, kept].slice(-LIMITS.earlierAttemptsMax) })
+  recorder.update({ earlier: [...earlier, kept].slice(-LIMITS.earlierAttemptsMax) })
 }
 
 /** Fencing: a message of another attempt, or one that arrives after the end, does not change the state of the task. */
-export function takeLateMessage(book: RecordKeeper, from: PeerId, message: TaskMessage): void {
+export function takeLateMessage(recorder: TaskRecorder, from: PeerId, message: TaskMessage): void {
   const name = attemptNameIn(message)
-  const earlier = book.record.earlier?.find((one) => one.peer === from && isSameAttempt(one, name))
+  const earlier = recorder.record.earlier?.find((one) => one.peer === from && isSameAttempt(one, name))
   if (message.type === 'remote_task_result') {
-    if (earlier !== undefined && earlier.outcome === undefined) takeOutcome(book, earlier, message.outcome)
-    const { attempt, outcome, refusedResults } = book.record
+    if (earlier !== undefined && earlier.outcome === undefined)
+      takeOutcome(recorder, earlier, message.outcome)
+    const { attempt, outcome, refusedResults } = recorder.record
     const isRepetition = outcome !== undefined && attempt?.peer === from && isSameAttempt(attempt, name)
     if (!isRepetition) {
-      book.update({ refusedResults: refusedResults + 1 })
-      book.mustWrite()
+      recorder.update({ refusedResults: refusedResults + 1 })
+      recorder.mustWrite()
     }
-    book.do({ type: 'send', to: from, message: resultAckMessage(message) })
+    recorder.do({ type: 'send', to: from, message: resultAckMessage(message) })
   } else if (message.type === 'remote_task_output' && earlier !== undefined) {
-    book.do({ type: 'late-output', of: earlier, message })
+    recorder.do({ type: 'late-output', of: earlier, message })
   } else if (
     message.type === 'remote_task_started' ||
     message.type === 'remote_task_renew' ||
@@ -42,25 +43,25 @@ export function takeLateMessage(book: RecordKeeper, from: PeerId, message: TaskM
     message.type === 'remote_task_output'
   ) {
     const reason = earlier === undefined ? 'stale_lease' : 'superseded'
-    book.do({ type: 'send', to: from, message: cancelMessage(book.record, name, reason) })
+    recorder.do({ type: 'send', to: from, message: cancelMessage(recorder.record, name, reason) })
   }
 }
 
-function takeOutcome(book: RecordKeeper, { number, nodeId }: EarlierAttempt, outcome: Outcome): void {
-  change(book, number, { outcome })
-  const { isAbandoned, attempt, error = '' } = book.record
+function takeOutcome(recorder: TaskRecorder, { number, nodeId }: EarlierAttempt, outcome: Outcome): void {
+  change(recorder, number, { outcome })
+  const { isAbandoned, attempt, error = '' } = recorder.record
   if (isAbandoned !== true || attempt?.number !== number || !outcome.quiet) return
   const how = outcome.cause === 'exited' ? ` with ${outcome.signal ?? `exit code ${outcome.exitCode}`}` : ''
-  book.update({ error: error.replace(mayRunText(nodeId), `${nodeId} has since reported its end${how}`) })
+  recorder.update({ error: error.replace(mayRunText(nodeId), `${nodeId} has since reported its end${how}`) })
 }
 
 export const mayRunText = (node: string): string =>
   `the command may run on ${node} until that machine is back`
 
-export function noteEarlierFiles(book: RecordKeeper, number: number, home: ComeHome): void {
-  change(book, number, { home })
-  book.mustWrite()
-  book.do({ type: 'files-recorded', attempt: number })
+export function recordEarlierFiles(recorder: TaskRecorder, number: number, home: DownloadState): void {
+  change(recorder, number, { home })
+  recorder.mustWrite()
+  recorder.do({ type: 'files-recorded', attempt: number })
 }
 
 /** The earlier attempts whose files are still at their workers. */
@@ -73,8 +74,8 @@ export function mayBeRunning({ outcome, isAbandoned, attempt, earlier = [] }: Ta
   return earlier.find(({ number }) => number === attempt?.number)?.outcome?.quiet !== true
 }
 
-function change(book: RecordKeeper, number: number, changed: Partial<EarlierAttempt>): void {
-  book.update({
-    earlier: book.record.earlier?.map((one) => (one.number === number ? { ...one, ...changed } : one)),
+function change(recorder: TaskRecorder, number: number, changed: Partial<EarlierAttempt>): void {
+  recorder.update({
+    earlier: recorder.record.earlier?.map((one) => (one.number === number ? { ...one, ...changed } : one)),
   })
 }

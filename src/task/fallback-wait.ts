@@ -14,11 +14,11 @@ import { BIND_CAUSES, type Binding } from './binding.ts'
 import { mayRunText } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
 import { type Home, isPlacedAnew, type NewestAttempt } from './newest-attempt.ts'
-import type { RecordKeeper, Why } from './record-keeper.ts'
 import type { Unleased } from './submitter-events.ts'
+import type { TaskRecorder, Why } from './task-recorder.ts'
 
 export class FallbackWait {
-  private readonly book: RecordKeeper
+  private readonly recorder: TaskRecorder
   private readonly attempt: NewestAttempt
   private readonly home: Home
   private readonly placeAnew: () => void
@@ -28,23 +28,23 @@ export class FallbackWait {
   private hasAsked = false
 
   /** @param placeAnew for a task that this node may not be able to run itself. */
-  constructor(book: RecordKeeper, attempt: NewestAttempt, home: Home, placeAnew: () => void) {
-    this.book = book
+  constructor(recorder: TaskRecorder, attempt: NewestAttempt, home: Home, placeAnew: () => void) {
+    this.recorder = recorder
     this.attempt = attempt
     this.home = home
     this.placeAnew = placeAnew
   }
 
   get isWaiting(): boolean {
-    return this.book.record.state === 'fallback'
+    return this.recorder.record.state === 'fallback'
   }
 
   /** Gives the attempt up, or adds a reason when that has already happened. */
   begin(reason: Reason, detail: string): void {
     const wasWaiting = this.isWaiting
     this.attempt.giveUp()
-    this.book.update({ error: detail })
-    this.book.enter('fallback', { reason, detail })
+    this.recorder.update({ error: detail })
+    this.recorder.enter('fallback', { reason, detail })
     if (!this.attempt.mayExecute && this.endsHere()) return
     if (wasWaiting && this.hasAsked) return
     this.isAuthorityAway = false
@@ -61,14 +61,15 @@ export class FallbackWait {
   /** The worker answered before the task could begin elsewhere, so the attempt continues. */
   resume(state: 'offered' | 'running', detail = `${this.attempt.current.nodeId} is back`): void {
     if (!this.isWaiting) return
-    this.book.update({ error: undefined })
-    this.book.enter(state, { reason: this.attempt.reason, detail })
+    this.recorder.update({ error: undefined })
+    this.recorder.enter(state, { reason: this.attempt.reason, detail })
   }
 
   leaseGranted(lease: GrantedLease, binding: Binding | undefined): void {
-    if (this.attempt.outlivesLease) return this.book.do({ type: 'take-back-lease', leaseId: lease.leaseId })
-    this.attempt.markQuiet()
-    if (this.endsHere()) return this.book.do({ type: 'take-back-lease', leaseId: lease.leaseId })
+    if (this.attempt.outlivesLease)
+      return this.recorder.do({ type: 'take-back-lease', leaseId: lease.leaseId })
+    this.attempt.markTerminated()
+    if (this.endsHere()) return this.recorder.do({ type: 'take-back-lease', leaseId: lease.leaseId })
     this.attempt.begin(this.home.peer, this.home.nodeId)
     this.attempt.leased(lease, binding)
     this.attempt.offer({})
@@ -76,9 +77,9 @@ export class FallbackWait {
 
   authorityAway(detail: string, unleased: Unleased | undefined): void {
     this.isAuthorityAway = true
-    const needsNoLease = this.book.record.attached || unleased !== undefined
-    if (needsNoLease && this.attempt.isQuiet) return this.runWithoutLease(detail, unleased)
-    this.book.noteOnce('authority', {
+    const needsNoLease = this.recorder.record.attached || unleased !== undefined
+    if (needsNoLease && this.attempt.isTerminated) return this.runWithoutLease(detail, unleased)
+    this.recorder.recordOnce('authority', {
       reason: 'lease_unavailable',
       detail: `waiting for the lease authority: ${detail}`,
     })
@@ -88,21 +89,22 @@ export class FallbackWait {
   leaseHeld(why: string | undefined): void {
     this.isAuthorityAway = false
     const { leaseId = 'of an earlier request' } = this.attempt.current
-    this.book.noteOnce('lease', { detail: why ?? `waiting for lease ${leaseId} to end` })
+    this.recorder.recordOnce('lease', { detail: why ?? `waiting for lease ${leaseId} to end` })
     this.requestLease(true)
   }
 
   /** An admin order bars this node from getting a lease. The task fails as soon as no node executes it. */
   barred(why: Why): void {
     this.isAuthorityAway = false
-    if (this.attempt.isQuiet) return this.book.finish('failed', { reason: why.reason, error: why.detail })
-    this.book.noteOnce('order', why)
+    if (this.attempt.isTerminated)
+      return this.recorder.finish('failed', { reason: why.reason, error: why.detail })
+    this.recorder.recordOnce('order', why)
     this.requestLease(true)
   }
 
   /** The driver heard of the expiry as well, and repeats its request for a lease at once. */
   leaseExpired(): void {
-    this.attempt.markQuiet()
+    this.attempt.markTerminated()
     this.endsHere()
   }
 
@@ -111,9 +113,9 @@ export class FallbackWait {
    * answers the worker's renewals.
    */
   spanOver(): void {
-    const isAwaited = this.isWaiting || this.book.record.cancelRequested
-    if (!isAwaited || !this.attempt.isQuiet) return
-    this.attempt.markQuiet()
+    const isAwaited = this.isWaiting || this.recorder.record.cancelRequested
+    if (!isAwaited || !this.attempt.isTerminated) return
+    this.attempt.markTerminated()
     if (this.endsHere()) return
     if (!this.hasAsked) return this.goOn()
     // As long as the authority answers, the task waits for its lease.
@@ -121,7 +123,7 @@ export class FallbackWait {
   }
 
   private runWithoutLease(detail: string, unleased?: Unleased): void {
-    this.attempt.markQuiet()
+    this.attempt.markTerminated()
     if (this.endsHere()) return
     this.attempt.begin(this.home.peer, this.home.nodeId)
     if (unleased !== undefined) this.attempt.unleased(unleased)
@@ -133,13 +135,13 @@ export class FallbackWait {
    * @returns `false` when the task is to run on this node; otherwise it has ended or is being placed again.
    */
   private endsHere(): boolean {
-    const { record } = this.book
+    const { record } = this.recorder
     const { cancelRequested, fallback, refusedBy, reason, error, on } = record
     if (cancelRequested) {
-      this.book.cancelled(`${error ?? 'its worker did not answer'}; nothing of it can run any more`)
+      this.recorder.cancelled(`${error ?? 'its worker did not answer'}; nothing of it can run any more`)
       return true
     }
-    if (this.book.endsAtDeadline() || this.failsWithoutProof()) return true
+    if (this.recorder.endsAtDeadline() || this.failsWithoutProof()) return true
     const mayMove = fallback === 'local' || (fallback === 'wait' && on === undefined)
     const mayGoOn = (mayMove || returnsToItsMachine(record)) && mayBeginAgain(record)
     const { peer, nodeId, bound, outcome, isReportedLate } = this.attempt.current
@@ -148,11 +150,11 @@ export class FallbackWait {
     // The user of a bound task was told that this machine may be off, so the work is not moved here needlessly.
     const isPlaced = isPlacedAnew(record, this.home) || (isBack && bound !== undefined && !record.attached)
     if (mayGoOn && fallback === 'local' && !isPlaced) return false
-    if (!mayGoOn) this.book.finish('failed', { reason, error })
+    if (!mayGoOn) this.recorder.finish('failed', { reason, error })
     else {
       // The task returns to this worker only after a wait in the queue, unless the worker is back from a restart.
       const returnsTo = isRestart && fallback === 'wait' && !record.attached ? nodeId : undefined
-      this.book.update({ refusedBy: isBack ? refusedBy : [...refusedBy, peer], returnsTo })
+      this.recorder.update({ refusedBy: isBack ? refusedBy : [...refusedBy, peer], returnsTo })
       this.placeAnew()
     }
     return true
@@ -160,16 +162,16 @@ export class FallbackWait {
 
   /** The end of an attached task's span proves nothing about a worker whose clock may have stood still meanwhile. */
   private failsWithoutProof(): boolean {
-    const { attached, reason, error } = this.book.record
+    const { attached, reason, error } = this.recorder.record
     const { bound, outcome, isUnbegun, nodeId } = this.attempt.current
     if (!attached || bound !== 'unreliable_clock' || outcome !== undefined || isUnbegun === true) return false
     const why = `it does not begin again, because ${BIND_CAUSES[bound]}`
-    this.book.update({ isAbandoned: true })
-    this.book.finish('failed', { reason, error: `${error}; ${why}; ${mayRunText(nodeId)}` })
+    this.recorder.update({ isAbandoned: true })
+    this.recorder.finish('failed', { reason, error: `${error}; ${why}; ${mayRunText(nodeId)}` })
     return true
   }
 
   private requestLease(again: boolean): void {
-    this.book.do({ type: 'request-lease', holder: this.home.peer, again })
+    this.recorder.do({ type: 'request-lease', holder: this.home.peer, again })
   }
 }

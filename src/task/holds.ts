@@ -1,11 +1,11 @@
-/** What keeps a task in the queue although a node may have room: tasks that it comes after, the pause before a retry, or the members of an array. */
+/** What keeps a task in the queue although a node may have capacity: tasks that it comes after, the pause before a retry, or the members of an array. */
 import { LIMITS, type Reason, type UnixMs, unixMs } from '../base/index.ts'
 import { durationText } from '../base/values/index.ts'
 import type { Outcome } from './messages.ts'
-import type { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
 import { isArrayAtWork, progressText } from './task-array.ts'
 import type { TaskRecord } from './task-record.ts'
+import type { TaskRecorder } from './task-recorder.ts'
 
 export const isHeld = ({ after = [], retries, array }: TaskRecord): boolean =>
   after.length > 0 || retries?.atUnixMs !== undefined || array !== undefined
@@ -51,23 +51,23 @@ export function nextRetry(
 
 /** @returns whether a hold has ended, so that the task is to be placed. */
 export function endsHold(
-  book: RecordKeeper,
+  recorder: TaskRecorder,
   event: Extract<SubmitterEvent, { type: 'hold-checked' | 'dependency-ended' }>,
 ): boolean {
-  const { state, retries, after = [] } = book.record
+  const { state, retries, after = [] } = recorder.record
   if (event.type === 'hold-checked') {
-    if (state !== 'queued' || isArrayAtWork(book.record) || book.endsAtDeadline()) return false
-    if (retries?.atUnixMs === undefined || book.now.wall < retries.atUnixMs) return false
-    book.update({ retries: { max: retries.max, failedOn: retries.failedOn } })
+    if (state !== 'queued' || isArrayAtWork(recorder.record) || recorder.endsAtDeadline()) return false
+    if (retries?.atUnixMs === undefined || recorder.now.wall < retries.atUnixMs) return false
+    recorder.update({ retries: { max: retries.max, failedOn: retries.failedOn } })
     return true
   }
   if (event.failure !== undefined) {
-    book.finish('cancelled', { reason: 'dependency_failed', error: event.failure })
+    recorder.finish('cancelled', { reason: 'dependency_failed', error: event.failure })
     return false
   }
   const left = after.filter(({ taskId }) => taskId !== event.taskId)
-  book.update({ after: left })
+  recorder.update({ after: left })
   // The node may have forgotten that task by its next start.
-  book.mustWrite()
+  recorder.mustWrite()
   return state === 'queued' && left.length === 0
 }

@@ -1,5 +1,5 @@
 /**
- * task: the life of a task at its submitter and at its worker. Each is a pure core. The messages between them and the
+ * task: the lifecycle of a task at its submitter and at its worker. Each is a pure core. The messages between them and the
  * records of their journals are here too.
  */
 
@@ -48,7 +48,7 @@ export type { StopCause } from './stop-causes.ts'
 export { SubmittedTask } from './submitted-task.ts'
 export type {
   OrderedEffect,
-  RoundObstacle,
+  RoundBlocker,
   Shortage,
   SubmitterEffect,
   SubmitterEvent,
@@ -64,12 +64,12 @@ export {
   notCompleted,
   positionOf,
 } from './task-array.ts'
-export { addHomes, addMemberHome } from './task-folder.ts'
-export { isInRound, machinesText, membersOf, obstacleOfMember } from './task-group.ts'
+export { addMemberDownload, sumDownloads } from './task-folder.ts'
+export { blockerOfMember, isInRound, machinesText, membersOf } from './task-group.ts'
 export {
   type Attempt,
   asksForResources,
-  type ComeHome,
+  type DownloadState,
   decodeTaskRecord,
   type EarlierAttempt,
   encodeTaskRecord,
@@ -95,7 +95,6 @@ export {
 export {
   type Command,
   commandOf,
-  type FilesAlong,
   type FunctionCall,
   filesOf,
   functionOf,
@@ -106,5 +105,6 @@ export {
   type Membership,
   membershipOf,
   timeoutMsOf,
+  type UploadedFolder,
   type Work,
 } from './work.ts'

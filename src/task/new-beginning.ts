@@ -1,5 +1,5 @@
 /**
- * The note in the output of a task that begins again, or that runs on another machine than the requested one. It is
+ * The notice in the output of a task that begins again, or that runs on another machine than the requested one. It is
  * part of the log itself, on standard error. Without it, the output of two attempts would look like that of one, and a
  * script that names its machine would mislead the reader.
  */
@@ -10,7 +10,7 @@ import type { TaskRecord } from './task-record.ts'
  * @param nodeId where the new attempt has started.
  * @returns `undefined` for a first attempt on the requested machine.
  */
-export function noteOfBeginning({ history, starts }: TaskRecord, nodeId: NodeId): Uint8Array | undefined {
+export function noticeOfBeginning({ history, starts }: TaskRecord, nodeId: NodeId): Uint8Array | undefined {
   const asked = history.find(({ reason }) => reason === 'requested_node')?.node
   const isElsewhere = asked !== undefined && asked !== nodeId
   if (starts === 0 && !isElsewhere) return undefined
@@ -25,5 +25,5 @@ export function noteOfBeginning({ history, starts }: TaskRecord, nodeId: NodeId)
 
 /** A worker's error text may have several lines. */
 function oneLine(text: string): string {
-  return text.replaceAll(/\p{Cc}+/gu, ' ').slice(0, LIMITS.noteCharsMax)
+  return text.replaceAll(/\p{Cc}+/gu, ' ').slice(0, LIMITS.noticeCharsMax)
 }

@@ -14,12 +14,11 @@
 import { type BootMs, bootMs, LIMITS, type NodeId, type PeerId, present, type Reason } from '../base/index.ts'
 import { attemptFields } from './attempt-name.ts'
 import type { Binding } from './binding.ts'
-import { setAttemptAside } from './earlier-attempts.ts'
+import { archiveAttempt } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
 import type { TaskMessage } from './messages.ts'
-import { noteOfBeginning } from './new-beginning.ts'
+import { noticeOfBeginning } from './new-beginning.ts'
 import { missingBefore, receiveOutput, recoverOutput } from './received-output.ts'
-import type { RecordKeeper, Why } from './record-keeper.ts'
 import type { Unleased } from './submitter-events.ts'
 import {
   cancelMessage,
@@ -36,6 +35,7 @@ import {
   outputEndOf,
   type TaskRecord,
 } from './task-record.ts'
+import type { TaskRecorder, Why } from './task-recorder.ts'
 import { commandOf, isMember } from './work.ts'
 
 /** The node that a task was given to. */
@@ -55,14 +55,14 @@ export const isPlacedAnew = (record: TaskRecord, { runsNothing }: Pick<Home, 'ru
   runsNothing || record.typedOn !== undefined || asksForResources(record) || isMember(record.work)
 
 export class NewestAttempt {
-  private readonly book: RecordKeeper
+  private readonly recorder: TaskRecorder
   private readonly home: Home
   /**
    * Counts from the last answer to the worker, or from the last moment at which there can have been one: the offer, or
    * the start of this node. It is not in the journal because a reading of the boot clock means nothing after a restart.
    */
   private spanEndsAt: BootMs | undefined
-  /** The attempt comes from the journal, and this life of the node has not reached its worker yet. */
+  /** The attempt comes from the journal, and this incarnation of the node has not reached its worker yet. */
   private isReaching = false
   private wasRepeated = false
   /** The worker has the binding from the offer, or has confirmed it. */
@@ -72,13 +72,13 @@ export class NewestAttempt {
   /** After an interrupt, renewals are answered until this time. A restart of this node ends that. */
   private savingEndsAt: BootMs | undefined
 
-  constructor(book: RecordKeeper, home: Home) {
-    this.book = book
+  constructor(recorder: TaskRecorder, home: Home) {
+    this.recorder = recorder
     this.home = home
   }
 
   get value(): Attempt | undefined {
-    return this.book.record.attempt
+    return this.recorder.record.attempt
   }
 
   get current(): Attempt {
@@ -100,7 +100,7 @@ export class NewestAttempt {
 
   /** Whether the worker may begin the attempt or continue it. */
   get isWanted(): boolean {
-    return this.mayExecute && !this.book.record.cancelRequested && this.value?.isRevoked !== true
+    return this.mayExecute && !this.recorder.record.cancelRequested && this.value?.isRevoked !== true
   }
 
   /** Whether the attempt may be executing although its lease has ended. */
@@ -127,17 +127,17 @@ export class NewestAttempt {
    * Whether nothing of the attempt executes at this moment: the worker or the authority reported that it is over, or
    * the span that this node gave its worker has ended.
    */
-  get isQuiet(): boolean {
+  get isTerminated(): boolean {
     if (!this.mayExecute) return true
-    return this.spanEndsAt !== undefined && this.book.now.boot >= this.spanEndsAt
+    return this.spanEndsAt !== undefined && this.recorder.now.boot >= this.spanEndsAt
   }
 
   /** Names the worker. The attempt is not offered to it yet. */
   begin(peer: PeerId, nodeId: NodeId): void {
-    setAttemptAside(this.book)
+    archiveAttempt(this.recorder)
     this.wasRepeated = false
     this.isReaching = false
-    this.set(newAttempt(peer, nodeId, outputEndOf(this.book.record)))
+    this.set(newAttempt(peer, nodeId, outputEndOf(this.recorder.record)))
   }
 
   leased({ leaseId, ttlMs, start: leaseStart }: GrantedLease, binding: Binding | undefined): void {
@@ -145,44 +145,47 @@ export class NewestAttempt {
   }
 
   unleased({ ttlMs, start: leaseStart, cause }: Unleased): void {
-    this.change({ serial: this.book.record.attempts + 1, ttlMs, leaseStart, canBind: true, bound: cause })
+    this.change({ serial: this.recorder.record.attempts + 1, ttlMs, leaseStart, canBind: true, bound: cause })
   }
 
   offer(why: Why): void {
-    const number = this.book.record.attempts + 1
+    const number = this.recorder.record.attempts + 1
     this.change({ number, mayExecute: true })
     this.knowsBinding = this.current.bound !== undefined
-    this.book.update({ attempts: number, error: undefined })
-    this.book.enter('offered', why)
+    this.recorder.update({ attempts: number, error: undefined })
+    this.recorder.enter('offered', why)
     this.beginSpan()
     this.sendEnvelope()
   }
 
-  /** Records that the attempt is quiet and stays so. */
-  markQuiet(): void {
+  /** Records that the attempt is terminated and stays so. */
+  markTerminated(): void {
     if (this.mayExecute) this.set({ ...this.current, mayExecute: false })
   }
 
   /** @param agoMs the age of the start, if the worker reports it late. */
   started(agoMs?: number): void {
     if (this.current.started) return
-    const note = noteOfBeginning(this.book.record, this.current.nodeId)
+    const track = noticeOfBeginning(this.recorder.record, this.current.nodeId)
     this.set({ ...this.current, started: true })
-    if (note !== undefined) this.note(note)
-    this.book.update({ starts: this.book.record.starts + 1 })
-    this.book.addRunState('start', agoMs)
+    if (track !== undefined) this.track(track)
+    this.recorder.update({ starts: this.recorder.record.starts + 1 })
+    this.recorder.addRunState('start', agoMs)
     this.isStartUnsaved = true
   }
 
   /** A short task needs no write for its start. A longer one gets it here, so that a restart does not lose its time. */
   saveStart(): void {
-    if (this.isStartUnsaved) this.book.mustWrite()
+    if (this.isStartUnsaved) this.recorder.mustWrite()
     this.isStartUnsaved = false
   }
 
   tellBound(): void {
     if (!this.isBindingUntold) return
-    this.send({ type: 'remote_task_bind', ...attemptFields(this.book.record.idempotencyKey, this.current) })
+    this.send({
+      type: 'remote_task_bind',
+      ...attemptFields(this.recorder.record.idempotencyKey, this.current),
+    })
   }
 
   bindingConfirmed(): void {
@@ -191,18 +194,18 @@ export class NewestAttempt {
 
   /** Lets the attempt count as over after one lease from now on. */
   awaitOneLease(): void {
-    this.spanEndsAt = bootMs(this.book.now.boot + this.home.spanMs(this.current.ttlMs ?? 0))
+    this.spanEndsAt = bootMs(this.recorder.now.boot + this.home.spanMs(this.current.ttlMs ?? 0))
   }
 
   giveInput(): void {
-    if (commandOf(this.book.record.work)?.input === true)
-      this.book.do({ type: 'give-input', to: this.current })
+    if (commandOf(this.recorder.record.work)?.input === true)
+      this.recorder.do({ type: 'give-input', to: this.current })
   }
 
   readInput(bytes: number): void {
-    if (bytes <= (this.book.record.inputRead ?? 0)) return
-    this.book.update({ inputRead: bytes })
-    this.book.do({ type: 'input-read', bytes })
+    if (bytes <= (this.recorder.record.inputRead ?? 0)) return
+    this.recorder.update({ inputRead: bytes })
+    this.recorder.do({ type: 'input-read', bytes })
   }
 
   /** Only this core decides whether a renewal is answered, so the new span begins here. */
@@ -212,13 +215,13 @@ export class NewestAttempt {
   }
 
   beginSaving(): void {
-    this.savingEndsAt = bootMs(this.book.now.boot + LIMITS.execInterruptMsMax)
+    this.savingEndsAt = bootMs(this.recorder.now.boot + LIMITS.execInterruptMsMax)
   }
 
   /** A cancelled attempt gets no renewals, but a short lease would then end an interrupted command while it saves. */
   renewWhileSaving(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
-    const isInTime = this.savingEndsAt !== undefined && this.book.now.boot < this.savingEndsAt
-    if (!isInTime || !maySave(this.book.record) || !this.mayExecute) return
+    const isInTime = this.savingEndsAt !== undefined && this.recorder.now.boot < this.savingEndsAt
+    if (!isInTime || !maySave(this.recorder.record) || !this.mayExecute) return
     this.renew(message)
     this.awaitSpan()
   }
@@ -226,15 +229,15 @@ export class NewestAttempt {
   /** Asks the driver to wake this task at the end of the span. */
   awaitSpan(): void {
     if (this.spanEndsAt !== undefined && this.mayExecute)
-      this.book.do({ type: 'wake-at', at: this.spanEndsAt })
+      this.recorder.do({ type: 'wake-at', at: this.spanEndsAt })
   }
 
   receive(message: Extract<TaskMessage, { type: 'remote_task_output' }>): void {
     const { attempt, missing, chunk } = receiveOutput(this.current, message)
     this.set(attempt)
-    if (missing > 0) this.book.do({ type: 'output-missing', bytes: missing })
+    if (missing > 0) this.recorder.do({ type: 'output-missing', bytes: missing })
     const acknowledgement = { to: attempt.peer, message: outputAckMessage(message, attempt.outputBytes) }
-    this.book.do({ type: 'output', stream: message.stream, chunk, acknowledgement })
+    this.recorder.do({ type: 'output', stream: message.stream, chunk, acknowledgement })
   }
 
   /** The worker printed this many bytes and sends no more. The bytes that did not arrive are lost. */
@@ -242,7 +245,7 @@ export class NewestAttempt {
     const missing = missingBefore(this.current, outputBytes)
     if (missing === 0) return
     this.set({ ...this.current, outputBytes })
-    this.book.do({ type: 'output-missing', bytes: missing })
+    this.recorder.do({ type: 'output-missing', bytes: missing })
   }
 
   /**
@@ -252,13 +255,13 @@ export class NewestAttempt {
   recover(outputEnd: number): void {
     if (this.value === undefined) return
     this.set(recoverOutput(this.value, outputEnd))
-    // The start of this life is later than any answer of the previous one.
+    // The start of this incarnation is later than any answer of the previous one.
     this.beginSpan()
   }
 
   reach(): void {
     this.offerAgainOnContact()
-    this.book.do({ type: 'reach', peer: this.current.peer })
+    this.recorder.do({ type: 'reach', peer: this.current.peer })
   }
 
   /** A worker that has lost the attempt says so only when it is asked. */
@@ -285,8 +288,8 @@ export class NewestAttempt {
 
   /** Sent as an answer to the worker, or repeated because it may have missed the first one. */
   sendCancel(): void {
-    const reason = this.book.record.cancelRequested ? 'cancelled_by_user' : 'superseded'
-    this.send(cancelMessage(this.book.record, this.current, reason))
+    const reason = this.recorder.record.cancelRequested ? 'cancelled_by_user' : 'superseded'
+    this.send(cancelMessage(this.recorder.record, this.current, reason))
   }
 
   acknowledge(result: TaskMessage): void {
@@ -294,17 +297,17 @@ export class NewestAttempt {
   }
 
   /**
-   * Writes a note of this node before the first output of an attempt. The attempt's output then begins later in the log
+   * Writes a notice of this node before the first output of an attempt. The attempt's output then begins later in the log
    * than the journal says, so the journal has to be written.
    */
-  private note(chunk: Uint8Array): void {
+  private track(chunk: Uint8Array): void {
     this.set({ ...this.current, outputBase: this.current.outputBase + chunk.length })
-    this.book.mustWrite()
-    this.book.do({ type: 'output', stream: 'stderr', chunk, acknowledgement: undefined })
+    this.recorder.mustWrite()
+    this.recorder.do({ type: 'output', stream: 'stderr', chunk, acknowledgement: undefined })
   }
 
   private sendEnvelope(): void {
-    const { record, now } = this.book
+    const { record, now } = this.recorder
     const { bound } = this.current
     // A copy of this node must not bind an attempt by repeating its offer.
     const terms = {
@@ -316,12 +319,12 @@ export class NewestAttempt {
   }
 
   private beginSpan(): void {
-    if (this.book.record.attached && !this.isAtHome) this.awaitOneLease()
+    if (this.recorder.record.attached && !this.isAtHome) this.awaitOneLease()
     else this.spanEndsAt = undefined
   }
 
   private send(message: TaskMessage): void {
-    this.book.do({ type: 'send', to: this.current.peer, message })
+    this.recorder.do({ type: 'send', to: this.current.peer, message })
   }
 
   change(changed: Partial<Attempt>): void {
@@ -329,6 +332,6 @@ export class NewestAttempt {
   }
 
   private set(attempt: Attempt): void {
-    this.book.update({ attempt })
+    this.recorder.update({ attempt })
   }
 }

@@ -30,7 +30,7 @@ const recordSchema = z.object({
   /** TTL of the submitter's own lease. Absent for a detached task, which continues while its submitter is away. */
   attachedTtlMs: z.number().optional(),
   traceparent: z.string().optional(),
-  /** A reading of this life's boot clock. It need not survive a restart, because a restart ends the attempt. */
+  /** A reading of this incarnation's boot clock. It need not survive a restart, because a restart ends the attempt. */
   deadlineAt: z.number().transform(bootMs).optional(),
   /** Absent when only the end is known: for a cancel that arrived before the offer, and for a finished attempt. */
   work: workSchema.optional(),

@@ -1,5 +1,5 @@
 /**
- * The life of an offered task at its worker.
+ * The lifecycle of an offered task at its worker.
  *
  *     new ── starting ── running ── ending ── ended ── finished
  *      │         └───────────┴─────────┴───────┘
@@ -7,11 +7,11 @@
  *
  * The order of the steps, and the reason for each:
  *
- * - *An offer starts at once.* It says from when its leases count by this node's own clock, and for which life of this
- *   node it is meant (ADR 0017). That life starts an offer only once, however often it is repeated, and every other
- *   life refuses it (`node/worker/worker.ts`). So the start waits neither for the disk nor for the authority. Two kinds
+ * - *An offer starts at once.* It says from when its leases count by this node's own clock, and for which incarnation of this
+ *   node it is meant (ADR 0017). That incarnation starts an offer only once, however often it is repeated, and every other
+ *   incarnation refuses it (`node/worker/worker.ts`). So the start waits neither for the disk nor for the authority. Two kinds
  *   are journalled first. One is an execution at home without a lease or a serial number, because nothing else would
- *   tell the next life that it had begun. The other is a detached attempt that is bound: its submitter takes a worker
+ *   tell the next incarnation that it had begun. The other is a detached attempt that is bound: its submitter takes a worker
  *   that does not know it as proof that it never began.
  * - *A stop takes effect before it is on disk.* After a crash the guardian has ended the execution whatever the journal
  *   says, and a stop must not wait for a disk.
@@ -19,8 +19,8 @@
  *   acknowledges a result when its own disk has it, and reports it to no user before that. So a crash that takes the
  *   result from both nodes breaks no promise. A result that is not acknowledged soon is written to disk. It is sent
  *   after the output that is still kept, so a submitter that has the result has all the output that could be saved.
- * - *The lease is released only when the attempt is quiet*, that is, when nothing of the work is left. This includes
- *   work that never began. After an end that is not proven quiet the lease has to run out, and the result says so.
+ * - *The lease is released only when the attempt is terminated*, that is, when nothing of the work is left. This includes
+ *   work that never began. After an end that is not proven terminated the lease has to run out, and the result says so.
  * - *A final result is acknowledged before the lease is released.* The next holder of the lease would run the task
  *   again, and the first node to ask for it is the submitter: if it can reach the authority but not this node, it would
  *   repeat work that is done. So the lease is kept until the acknowledgement, or until waiting is no longer worthwhile.

@@ -1,5 +1,5 @@
 /**
- * Encodes the records of both journals as JSON text. A task is written two or three times in its life, each time with
+ * Encodes the records of both journals as JSON text. A task is written two or three times in its lifecycle, each time with
  * its whole history. CBOR has to sort the names of every map, so it takes three times as long as JSON (31 µs against 9
  * µs for one record).
  *

@@ -1,5 +1,5 @@
 /**
- * The life of a task at its submitter.
+ * The lifecycle of a task at its submitter.
  *
  *     queued → placing → leasing → offered → running → completed | failed | cancelled
  *                 ↑         ↑         │         │  ↑
@@ -28,19 +28,19 @@ import {
 import { lossSeen } from './after-sleep.ts'
 import { type AttemptName, attemptNameIn, isSameAttempt } from './attempt-name.ts'
 import { AttemptOutcome } from './attempt-outcome.ts'
-import { isContainerTrouble, mayBeginAgain, waitsForItsMachine } from './beginning-again.ts'
+import { isContainerProblem, mayBeginAgain, waitsForItsMachine } from './beginning-again.ts'
 import { BoundAttempt } from './bound-attempt.ts'
-import { noteEarlierFiles, setAttemptAside, takeLateMessage } from './earlier-attempts.ts'
+import { archiveAttempt, recordEarlierFiles, takeLateMessage } from './earlier-attempts.ts'
 import { FallbackWait } from './fallback-wait.ts'
 import { endsHold } from './holds.ts'
 import type { TaskMessage } from './messages.ts'
 import { type Home, isPlacedAnew, NewestAttempt } from './newest-attempt.ts'
-import { RecordKeeper } from './record-keeper.ts'
 import type { Shortage, SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
 import { isArrayAtWork, onArrayEvent } from './task-array.ts'
-import { noteFolder } from './task-folder.ts'
+import { recordFolder } from './task-folder.ts'
 import { beginRound, isInRound, onRoundEvent } from './task-group.ts'
 import type { TaskRecord } from './task-record.ts'
+import { TaskRecorder } from './task-recorder.ts'
 import { isMember, membershipOf } from './work.ts'
 
 /** After this many refusals by workers the task runs at home. */
@@ -60,7 +60,7 @@ type TaskFilesMessage = Extract<TaskMessage, { type: 'remote_task_files' }>
 const hasMembers = (record: TaskRecord): boolean => isArrayAtWork(record) || isInRound(record)
 
 export class SubmittedTask {
-  private readonly book: RecordKeeper
+  private readonly recorder: TaskRecorder
   private readonly attempt: NewestAttempt
   private readonly fallback: FallbackWait
   private readonly outcome: AttemptOutcome
@@ -71,16 +71,16 @@ export class SubmittedTask {
 
   constructor(home: Home, record: TaskRecord) {
     this.home = home
-    this.book = new RecordKeeper(record)
-    this.attempt = new NewestAttempt(this.book, home)
-    this.fallback = new FallbackWait(this.book, this.attempt, home, () => this.place({}))
-    const { book, attempt, fallback } = this
-    this.bound = new BoundAttempt(book, attempt, fallback)
-    this.outcome = new AttemptOutcome({ book, attempt, fallback, place: (why) => this.place(why) })
+    this.recorder = new TaskRecorder(record)
+    this.attempt = new NewestAttempt(this.recorder, home)
+    this.fallback = new FallbackWait(this.recorder, this.attempt, home, () => this.place({}))
+    const { recorder, attempt, fallback } = this
+    this.bound = new BoundAttempt(recorder, attempt, fallback)
+    this.outcome = new AttemptOutcome({ recorder, attempt, fallback, place: (why) => this.place(why) })
   }
 
   get record(): TaskRecord {
-    return this.book.record
+    return this.recorder.record
   }
 
   get taskId(): TaskId {
@@ -89,7 +89,7 @@ export class SubmittedTask {
 
   /** Whether the attempt is bound, and its worker has not confirmed that. */
   get isBindingUntold(): boolean {
-    return !this.book.isEnded && this.attempt.isBindingUntold
+    return !this.recorder.isEnded && this.attempt.isBindingUntold
   }
 
   private get isPlacedAnew(): boolean {
@@ -97,14 +97,14 @@ export class SubmittedTask {
   }
 
   handle(event: SubmitterEvent, now: TaskTime): readonly SubmitterEffect[] {
-    this.book.begin(now)
+    this.recorder.begin(now)
     if (event.type === 'files-home' && event.attempt !== undefined)
-      noteEarlierFiles(this.book, event.attempt, event.home)
-    else if (event.type === 'folder-noted') noteFolder(this.book, event.change)
-    else if (this.book.isEnded) this.afterEnd(event)
+      recordEarlierFiles(this.recorder, event.attempt, event.home)
+    else if (event.type === 'folder-noted') recordFolder(this.recorder, event.change)
+    else if (this.recorder.isEnded) this.afterEnd(event)
     else this.dispatch(event)
-    if (this.book.isEnded && this.record.outcome === undefined) setAttemptAside(this.book)
-    return this.book.takeEffects()
+    if (this.recorder.isEnded && this.record.outcome === undefined) archiveAttempt(this.recorder)
+    return this.recorder.takeEffects()
   }
 
   private dispatch(event: SubmitterEvent): void {
@@ -152,15 +152,15 @@ export class SubmittedTask {
         return this.onInterrupt()
       case 'hold-checked':
       case 'dependency-ended':
-        return endsHold(this.book, event) ? this.place({}) : undefined
+        return endsHold(this.recorder, event) ? this.place({}) : undefined
       case 'member-made':
       case 'member-ended':
       case 'members-checked':
-        return onArrayEvent(this.book, event)
+        return onArrayEvent(this.recorder, event)
       case 'round-agreed':
       case 'round-noted':
       case 'round-ended':
-        return onRoundEvent(this.book, event, (why) => this.place(why))
+        return onRoundEvent(this.recorder, event, (why) => this.place(why))
       case 'files-home':
       case 'folder-noted':
         return undefined
@@ -173,7 +173,7 @@ export class SubmittedTask {
 
   /** A member of a group comes with its machine, and never gets another one. */
   private onSubmitted(): void {
-    this.book.enter('queued', {})
+    this.recorder.enter('queued', {})
     const group = membershipOf(this.record.work)
     const machine = group?.members[group.rank]
     if (machine === undefined) this.place({})
@@ -189,53 +189,53 @@ export class SubmittedTask {
     patient?: boolean
     short?: Shortage
   }): void {
-    if (isMember(this.record.work)) return this.book.cancelled(detail)
-    setAttemptAside(this.book)
-    this.book.enter('placing', { detail })
-    this.book.do({ type: 'place', exclude: this.record.refusedBy, patient, ...(short && { short }) })
+    if (isMember(this.record.work)) return this.recorder.cancelled(detail)
+    archiveAttempt(this.recorder)
+    this.recorder.enter('placing', { detail })
+    this.recorder.do({ type: 'place', exclude: this.record.refusedBy, patient, ...(short && { short }) })
   }
 
   private onPlaced({ peer, nodeId, reason, detail, group }: PlacedEvent): void {
     const { state } = this.record
-    if ((state !== 'placing' && state !== 'queued') || this.book.endsAtDeadline()) return
-    if (group !== undefined) return beginRound(this.book, group, reason)
+    if ((state !== 'placing' && state !== 'queued') || this.recorder.endsAtDeadline()) return
+    if (group !== undefined) return beginRound(this.recorder, group, reason)
     this.attempt.begin(peer, nodeId)
-    this.book.enter('leasing', { reason, detail })
+    this.recorder.enter('leasing', { reason, detail })
     this.requestLease(false)
   }
 
   private onUnplaceable(reason: Reason, detail: string): void {
     if (this.record.state !== 'placing') return
     const outcome = this.record.attempt?.outcome
-    if (!isContainerTrouble(outcome)) return this.book.finish('failed', { reason, error: detail })
+    if (!isContainerProblem(outcome)) return this.recorder.finish('failed', { reason, error: detail })
     // No other machine can try, so the failure on the last one is the result.
-    this.book.update({ outcome })
+    this.recorder.update({ outcome })
     this.attempt.change({ outcome: undefined })
-    this.book.finish('failed', { reason: 'cannot_start', error: outcome.error })
+    this.recorder.finish('failed', { reason: 'cannot_start', error: outcome.error })
   }
 
   private onSecretMissing(error: string): void {
     const { state } = this.record
     if (state === 'placing' || state === 'queued')
-      this.book.finish('failed', { reason: 'cannot_start', error })
+      this.recorder.finish('failed', { reason: 'cannot_start', error })
   }
 
-  /** The task returns to the queue. It never fails there for lack of room, because other nodes may have room later. */
+  /** The task returns to the queue. It never fails there for lack of capacity, because other nodes may have capacity later. */
   private onMustWait(reason: Reason, detail: string): void {
     const { state } = this.record
-    const isNews = state === 'placing' || (state === 'queued' && reason !== this.record.reason)
-    if ((state !== 'placing' && state !== 'queued') || this.book.endsAtDeadline() || !isNews) return
+    const isUpdate = state === 'placing' || (state === 'queued' && reason !== this.record.reason)
+    if ((state !== 'placing' && state !== 'queued') || this.recorder.endsAtDeadline() || !isUpdate) return
     // Nodes that refused the task are asked again after the wait.
-    this.book.update({ refusedBy: [] })
-    this.book.enter('queued', { reason, detail })
+    this.recorder.update({ refusedBy: [] })
+    this.recorder.enter('queued', { reason, detail })
   }
 
   // Answers of the authority
 
   private onLease(lease: EventOf<'lease-granted'>): void {
     if (this.fallback.isWaiting) return this.fallback.leaseGranted(lease, lease.binding)
-    if (this.record.state !== 'leasing' || this.book.endsAtDeadline())
-      return this.book.do({ type: 'take-back-lease', leaseId: lease.leaseId })
+    if (this.record.state !== 'leasing' || this.recorder.endsAtDeadline())
+      return this.recorder.do({ type: 'take-back-lease', leaseId: lease.leaseId })
     this.attempt.leased(lease, lease.binding)
     this.attempt.offer(this.attempt.isAtHome ? {} : { reason: 'populi_remote_lease_hold' })
   }
@@ -247,7 +247,7 @@ export class SubmittedTask {
   private onLeaseUnavailable({ detail, unleased }: EventOf<'lease-unavailable'>): void {
     if (this.fallback.isWaiting) return this.fallback.authorityAway(detail, unleased)
     const { state, attached, fallback } = this.record
-    if (state !== 'leasing' || this.book.endsAtDeadline()) return
+    if (state !== 'leasing' || this.recorder.endsAtDeadline()) return
     const reason = 'lease_unavailable'
     if (unleased !== undefined) {
       this.attempt.unleased(unleased)
@@ -255,11 +255,11 @@ export class SubmittedTask {
     }
     const staysAway = (this.isPlacedAnew || fallback === 'wait') && !this.attempt.isAtHome
     if (!attached || isMember(this.record.work) || staysAway) {
-      this.book.noteOnce('authority', { reason, detail: `waiting for the lease authority: ${detail}` })
+      this.recorder.recordOnce('authority', { reason, detail: `waiting for the lease authority: ${detail}` })
       return this.requestLease(true)
     }
     if (fallback === 'none' && !this.attempt.isAtHome)
-      return this.book.finish('failed', { reason, error: detail })
+      return this.recorder.finish('failed', { reason, error: detail })
     this.attempt.begin(this.home.peer, this.home.nodeId)
     this.attempt.offer({ reason, detail })
   }
@@ -267,8 +267,8 @@ export class SubmittedTask {
   /** The key is leased to an earlier request of this task whose answer was lost. */
   private onLeaseHeld(why: string | undefined): void {
     if (this.fallback.isWaiting) return this.fallback.leaseHeld(why)
-    if (this.record.state !== 'leasing' || this.book.endsAtDeadline()) return
-    this.book.noteOnce('lease', { detail: why ?? 'waiting for an earlier lease of the task to end' })
+    if (this.record.state !== 'leasing' || this.recorder.endsAtDeadline()) return
+    this.recorder.recordOnce('lease', { detail: why ?? 'waiting for an earlier lease of the task to end' })
     this.requestLease(true)
   }
 
@@ -288,7 +288,7 @@ export class SubmittedTask {
     const { nodeId, leaseId: current } = this.attempt.value ?? {}
     if (current !== leaseId || !this.attempt.mayExecute || this.attempt.outlivesLease) return
     if (this.fallback.isWaiting) return this.fallback.leaseExpired()
-    this.attempt.markQuiet()
+    this.attempt.markTerminated()
     this.lost('lease_expired', `the lease of ${nodeId} has ended`)
   }
 
@@ -296,20 +296,20 @@ export class SubmittedTask {
   private onLeaseRevoked({ leaseId, isForced }: EventOf<'lease-revoked'>): void {
     if (this.attempt.value?.leaseId !== leaseId || !this.attempt.outlivesLease) return
     this.attempt.change({ isRevoked: true })
-    this.book.mustWrite()
+    this.recorder.mustWrite()
     if (!isForced) return
-    this.attempt.markQuiet()
+    this.attempt.markTerminated()
     this.lost('lease_expired', `the lease of ${this.attempt.current.nodeId} was revoked by force`)
   }
 
   private requestLease(again: boolean): void {
-    this.book.do({ type: 'request-lease', holder: this.attempt.current.peer, again })
+    this.recorder.do({ type: 'request-lease', holder: this.attempt.current.peer, again })
   }
 
   // Messages of the worker
 
   private onMessage(from: PeerId, message: TaskMessage): void {
-    if (!this.isOfThisAttempt(from, message)) return takeLateMessage(this.book, from, message)
+    if (!this.isOfThisAttempt(from, message)) return takeLateMessage(this.recorder, from, message)
     this.bound.workerBack()
     switch (message.type) {
       case 'remote_task_ack':
@@ -325,7 +325,7 @@ export class SubmittedTask {
       case 'remote_task_files':
         return this.onFilesGoing(message)
       case 'remote_task_result':
-        return this.outcome.take(message) ? undefined : takeLateMessage(this.book, from, message)
+        return this.outcome.take(message) ? undefined : takeLateMessage(this.recorder, from, message)
       case 'remote_task_bind':
       case 'remote_task_renewed':
       case 'remote_task_envelope':
@@ -379,7 +379,7 @@ export class SubmittedTask {
   /** Another task was quicker, which says nothing about this one. */
   private waitInLine(reason: Shortage['reason']): void {
     const { peer, nodeId } = this.attempt.current
-    this.book.update({ declined: (this.record.declined ?? 0) + 1 })
+    this.recorder.update({ declined: (this.record.declined ?? 0) + 1 })
     this.place({ detail: `${nodeId} refused: ${reason}`, short: { peer, reason } })
   }
 
@@ -390,9 +390,9 @@ export class SubmittedTask {
   private endsHere(isUnbegun: boolean): boolean {
     const { leaseId } = this.attempt.current
     if (isUnbegun) this.attempt.change({ isUnbegun })
-    this.attempt.markQuiet()
-    if (leaseId !== undefined) this.book.do({ type: 'take-back-lease', leaseId })
-    if (this.record.cancelRequested) this.book.cancelled()
+    this.attempt.markTerminated()
+    if (leaseId !== undefined) this.recorder.do({ type: 'take-back-lease', leaseId })
+    if (this.record.cancelRequested) this.recorder.cancelled()
     return this.record.cancelRequested
   }
 
@@ -403,12 +403,12 @@ export class SubmittedTask {
   private tryWithout(reason: Reason, what: string, waits = false): void {
     const { peer, nodeId } = this.attempt.current
     const refusedBy = [...this.record.refusedBy, peer]
-    this.book.update({ refusedBy })
+    this.recorder.update({ refusedBy })
     const why = `${nodeId} ${what}`
     if (waits && this.attempt.current.isUnbegun === true)
-      this.book.update({ declined: (this.record.declined ?? 0) + 1 })
+      this.recorder.update({ declined: (this.record.declined ?? 0) + 1 })
     if (waits || this.isPlacedAnew) return this.place({ detail: why })
-    if (this.attempt.isAtHome) return this.book.finish('failed', { reason, error: `this node ${what}` })
+    if (this.attempt.isAtHome) return this.recorder.finish('failed', { reason, error: `this node ${what}` })
     if (refusedBy.length < PLACEMENTS_MAX && this.record.on === undefined) return this.place({ detail: why })
     this.fallback.begin(reason, why)
   }
@@ -421,7 +421,7 @@ export class SubmittedTask {
       this.bound.bind('submitter_restarted')
       this.attempt.bindingConfirmed()
     }
-    if (this.record.state === 'offered') this.book.enter('running', {})
+    if (this.record.state === 'offered') this.recorder.enter('running', {})
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
     this.fallback.resume('running')
     this.attempt.giveInput()
@@ -429,8 +429,8 @@ export class SubmittedTask {
 
   private onFilesGoing({ files, filesTotal, bytes, bytesTotal, pull }: TaskFilesMessage): void {
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
-    if (pull !== undefined) return this.book.do({ type: 'pulling', pull })
-    this.book.do({ type: 'files-going', progress: { files, filesTotal, bytes, bytesTotal } })
+    if (pull !== undefined) return this.recorder.do({ type: 'pulling', pull })
+    this.recorder.do({ type: 'files-going', progress: { files, filesTotal, bytes, bytesTotal } })
   }
 
   private onRenew(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
@@ -454,7 +454,7 @@ export class SubmittedTask {
   }
 
   private lost(reason: Reason, detail: string): void {
-    const loss = lossSeen({ reason, detail }, this.book.now)
+    const loss = lossSeen({ reason, detail }, this.recorder.now)
     this.fallback.begin(loss.reason, loss.detail)
   }
 
@@ -470,31 +470,31 @@ export class SubmittedTask {
 
   private onInterrupt(): void {
     if (this.record.cancelRequested) return
-    this.book.update({ isInterrupted: true })
+    this.recorder.update({ isInterrupted: true })
     this.attempt.beginSaving()
     this.onCancel(undefined)
   }
 
   private escalate(): void {
     if (this.record.isInterrupted !== true || this.record.isEscalated === true) return
-    this.book.update({ isEscalated: true })
-    this.book.mustWrite()
-    this.book.note({ detail: 'cancelled again, so the command gets SIGTERM now' })
+    this.recorder.update({ isEscalated: true })
+    this.recorder.mustWrite()
+    this.recorder.addHistory({ detail: 'cancelled again, so the command gets SIGTERM now' })
     if (this.attempt.mayExecute) this.attempt.sendCancel()
   }
 
   private onCancel(replacedBy: TaskId | undefined): void {
     if (this.record.cancelRequested) return this.escalate()
-    this.book.update({ cancelRequested: true, ...(replacedBy && { replacedBy }) })
-    this.book.addRunState('cancel_requested')
-    this.book.do({ type: 'cancelling' })
-    this.book.mustWrite()
-    if (hasMembers(this.record)) return this.book.note({ detail: 'waiting for its members to end' })
-    if (!this.attempt.mayExecute) return this.book.cancelled()
+    this.recorder.update({ cancelRequested: true, ...(replacedBy && { replacedBy }) })
+    this.recorder.addRunState('cancel_requested')
+    this.recorder.do({ type: 'cancelling' })
+    this.recorder.mustWrite()
+    if (hasMembers(this.record)) return this.recorder.addHistory({ detail: 'waiting for its members to end' })
+    if (!this.attempt.mayExecute) return this.recorder.cancelled()
     const { nodeId } = this.attempt.current
     const orLease = this.attempt.needsReport ? '' : ', or for its lease to expire'
-    this.book.note({
-      reason: this.book.cancelReason,
+    this.recorder.addHistory({
+      reason: this.recorder.cancelReason,
       detail: `waiting for ${nodeId} to end the task${orLease}`,
     })
     this.attempt.awaitSpan()
@@ -504,7 +504,7 @@ export class SubmittedTask {
   private onAbandoned(): void {
     if (!this.record.cancelRequested || !this.attempt.mayExecute) return
     const why = `it was given up by force while ${this.attempt.current.nodeId} did not answer`
-    this.bound.abandon('cancelled', this.book.cancelReason, why)
+    this.bound.abandon('cancelled', this.recorder.cancelReason, why)
   }
 
   private onRecovered(outputEnd: number): void {
@@ -516,7 +516,7 @@ export class SubmittedTask {
       detail: 'the node where it was submitted was restarted',
     } as const
     const isOffered = state === 'offered' || state === 'running'
-    if (isOffered || state === 'fallback') this.book.note(why)
+    if (isOffered || state === 'fallback') this.recorder.addHistory(why)
     // The journal may be an older copy, which lacks a binding that the worker has heard of.
     if (this.attempt.mayExecute) this.bound.bind('submitter_restarted')
     if (state === 'fallback' && this.attempt.needsReport)
@@ -526,20 +526,20 @@ export class SubmittedTask {
     } else if (state === 'fallback') {
       this.fallback.goOn()
     } else {
-      this.attempt.markQuiet()
+      this.attempt.markTerminated()
       this.place({ detail: why.detail, patient: true })
     }
   }
 
   /** Handles events of an ended task: late messages are acknowledged, and late leases are given back. */
   private afterEnd(event: SubmitterEvent): void {
-    if (event.type === 'lease-granted') this.book.do({ type: 'take-back-lease', leaseId: event.leaseId })
-    if (event.type === 'message') takeLateMessage(this.book, event.from, event.message)
+    if (event.type === 'lease-granted') this.recorder.do({ type: 'take-back-lease', leaseId: event.leaseId })
+    if (event.type === 'message') takeLateMessage(this.recorder, event.from, event.message)
     const { folder } = this.record
     if (event.type === 'files-home' && folder !== undefined) {
-      this.book.update({ folder: { ...folder, home: event.home } })
-      this.book.mustWrite()
-      this.book.do({ type: 'files-recorded' })
+      this.recorder.update({ folder: { ...folder, home: event.home } })
+      this.recorder.mustWrite()
+      this.recorder.do({ type: 'files-recorded' })
     }
   }
 }

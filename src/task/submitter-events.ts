@@ -6,7 +6,7 @@ import type { BindCause, Binding } from './binding.ts'
 import type { Meeting } from './group-messages.ts'
 import type { GrantedLease, LeaseTerms } from './lease-start.ts'
 import type { FilesProgress, Pull, TaskMessage, Usage } from './messages.ts'
-import type { Attempt, ComeHome, EarlierAttempt, TaskChange, TaskRecord } from './task-record.ts'
+import type { Attempt, DownloadState, EarlierAttempt, TaskChange, TaskRecord } from './task-record.ts'
 
 /** The time of an event, by the wall clock for the history and by the boot clock for the span of a lease. */
 export interface TaskTime {
@@ -31,7 +31,7 @@ export type SubmitterEvent =
   | { readonly type: 'unplaceable'; readonly reason: Reason; readonly detail: string }
   /** Comes in place of a placement, because the value of a secret is missing. */
   | { readonly type: 'secret-missing'; readonly detail: string }
-  /** No node has room for the task now. The event `placed` follows when one has. Repeated while the task waits. */
+  /** No node has capacity for the task now. The event `placed` follows when one has. Repeated while the task waits. */
   | { readonly type: 'must-wait'; readonly reason: Reason; readonly detail: string }
   /** `binding` is absent when the attempt cannot be bound. */
   | ({ readonly type: 'lease-granted'; readonly binding?: Binding | undefined } & GrantedLease)
@@ -41,7 +41,7 @@ export type SubmitterEvent =
   | { readonly type: 'holder-barred'; readonly reason: Reason; readonly detail: string }
   /** The key is still leased to the attempt that was lost, or `detail` says why another attempt may be running. */
   | { readonly type: 'lease-held'; readonly detail?: string }
-  /** The authority has expired a lease of this task's key. Its holder is quiet, whether or not it can be reached. */
+  /** The authority has expired a lease of this task's key. Its holder is terminated, whether or not it can be reached. */
   | { readonly type: 'lease-expired'; readonly leaseId: LeaseId }
   /** An admin has revoked a lease of this task's key. `isForced`: without waiting for its holder. */
   | { readonly type: 'lease-revoked'; readonly leaseId: LeaseId; readonly isForced: boolean }
@@ -79,7 +79,7 @@ export type SubmitterEvent =
       readonly isCompleted: boolean
       readonly how: string
       readonly usage?: Usage | undefined
-      readonly home?: ComeHome | undefined
+      readonly home?: DownloadState | undefined
     }
   | {
       readonly type: 'folder-noted'
@@ -95,15 +95,15 @@ export type SubmitterEvent =
   | {
       readonly type: 'round-ended'
       readonly members: readonly TaskRecord[]
-      readonly obstacle: RoundObstacle | undefined
+      readonly blocker: RoundBlocker | undefined
     }
   /** The results of the ended task, or of this earlier attempt, are home, or it is known why they are not. */
-  | { readonly type: 'files-home'; readonly home: ComeHome; readonly attempt?: number | undefined }
+  | { readonly type: 'files-home'; readonly home: DownloadState; readonly attempt?: number | undefined }
   /** The submitting node was restarted. `outputEnd`: where the log of the task ends on disk. */
   | { readonly type: 'recovered'; readonly outputEnd: number }
 
 /** Why the members of a group did not agree. */
-export interface RoundObstacle {
+export interface RoundBlocker {
   readonly text: string
   /** The machine that the next round avoids. */
   readonly peer?: PeerId | undefined

@@ -5,10 +5,10 @@
 import { assert, present, type TaskId, taskId, type UnixMs } from '../base/index.ts'
 import { numbersOf, type Ranges, rangesText, sizeOfRanges, withNumber } from '../base/values/index.ts'
 import type { Usage } from './messages.ts'
-import type { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
-import { addMemberHome } from './task-folder.ts'
-import type { ComeHome, TaskRecord } from './task-record.ts'
+import { addMemberDownload } from './task-folder.ts'
+import type { DownloadState, TaskRecord } from './task-record.ts'
+import type { TaskRecorder } from './task-recorder.ts'
 
 type TaskArray = NonNullable<TaskRecord['array']>
 
@@ -84,32 +84,35 @@ export const makesMore = ({ array, cancelRequested, deadlineUnixMs }: TaskRecord
  * A new member needs no write, because a restarted node finds it by its id. An end does, and the member stays in the journal until then.
  */
 export function onArrayEvent(
-  book: RecordKeeper,
+  recorder: TaskRecorder,
   event: Extract<SubmitterEvent, { type: 'member-made' | 'member-ended' | 'members-checked' }>,
 ): void {
-  const { array } = book.record
+  const { array } = recorder.record
   if (array === undefined) return
   if (event.type === 'member-made')
-    return book.update({ array: { ...array, next: array.next + 1, open: [...array.open, array.next] } })
-  if (event.type === 'member-ended' && array.open.includes(event.position)) memberEnded(book, array, event)
-  if (book.record.array?.open.length === 0 && !makesMore(book.record, book.now.wall))
-    end(book, book.record.array)
+    return recorder.update({ array: { ...array, next: array.next + 1, open: [...array.open, array.next] } })
+  if (event.type === 'member-ended' && array.open.includes(event.position))
+    memberEnded(recorder, array, event)
+  if (recorder.record.array?.open.length === 0 && !makesMore(recorder.record, recorder.now.wall))
+    end(recorder, recorder.record.array)
 }
 
 function memberEnded(
-  book: RecordKeeper,
+  recorder: TaskRecorder,
   before: TaskArray,
   { position, isCompleted, how, home, usage, node }: Extract<SubmitterEvent, { type: 'member-ended' }>,
 ): void {
   const index = indexAt(before, position)
   const open = before.open.filter((one) => one !== position)
-  const { folder } = book.record
+  const { folder } = recorder.record
   const failed = isCompleted ? before.failed : withNumber(before.failed, index)
-  book.update({ array: { ...before, open, failed, ...(usage && { usage: together(usage, before.usage) }) } })
-  if (folder && home && node) book.update({ folder: addMemberHome(folder, node, home) })
-  book.mustWrite()
+  recorder.update({
+    array: { ...before, open, failed, ...(usage && { usage: together(usage, before.usage) }) },
+  })
+  if (folder && home && node) recorder.update({ folder: addMemberDownload(folder, node, home) })
+  recorder.mustWrite()
   const line = before.lines === undefined ? '' : ` ${JSON.stringify(labelAt(before, position))}`
-  print(book, `${index}${line}: ${how}${besideText(home)}`)
+  print(recorder, `${index}${line}: ${how}${besideText(home)}`)
 }
 
 function together(one: Usage, other: Usage = { cpuMs: 0 }): Usage {
@@ -122,26 +125,33 @@ function together(one: Usage, other: Usage = { cpuMs: 0 }): Usage {
   }
 }
 
-function end(book: RecordKeeper, array: TaskArray): void {
-  const { taskId, cancelRequested, deadlineUnixMs = Number.POSITIVE_INFINITY } = book.record
+function end(recorder: TaskRecorder, array: TaskArray): void {
+  const { taskId, cancelRequested, deadlineUnixMs = Number.POSITIVE_INFINITY } = recorder.record
   const missing = notCompleted(array)
-  if (missing.length === 0) return book.finish('completed', { reason: 'array_ended' })
+  if (missing.length === 0) return recorder.finish('completed', { reason: 'array_ended' })
   const ranges = rangesText(missing)
   const isTypable = ranges.length <= RANGES_SHOWN_CHARS_MAX && (array.lines ?? array.machines) === undefined
   const byHand = isTypable ? `, or submit another command with --array ${ranges}` : ''
-  print(book, `To repeat the members that did not complete, run \`populi retry --failed ${taskId}\`${byHand}`)
+  print(
+    recorder,
+    `To repeat the members that did not complete, run \`populi retry --failed ${taskId}\`${byHand}`,
+  )
   const error = `${missing.length} of ${sizeOf(array)} members did not complete; \`populi logs ${taskId}\` names them`
-  if (cancelRequested) book.cancelled(error)
-  else book.finish('failed', { reason: book.now.wall >= deadlineUnixMs ? 'timed_out' : 'array_ended', error })
+  if (cancelRequested) recorder.cancelled(error)
+  else
+    recorder.finish('failed', {
+      reason: recorder.now.wall >= deadlineUnixMs ? 'timed_out' : 'array_ended',
+      error,
+    })
 }
 
-function besideText(home: ComeHome | undefined): string {
+function besideText(home: DownloadState | undefined): string {
   const [first, ...others] = home?.beside ?? []
   if (first === undefined) return ''
   return `; its ${first.path} was saved as ${first.as}${others.length === 0 ? '' : `, with ${others.length} more conflicts`}`
 }
 
-function print(book: RecordKeeper, line: string): void {
+function print(recorder: TaskRecorder, line: string): void {
   const chunk = new TextEncoder().encode(`${line}\n`)
-  book.do({ type: 'output', stream: 'stdout', chunk, acknowledgement: undefined })
+  recorder.do({ type: 'output', stream: 'stdout', chunk, acknowledgement: undefined })
 }

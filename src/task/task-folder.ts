@@ -1,17 +1,20 @@
 /** What the record of a task says about its folder. */
 import { LIMITS, type NodeId } from '../base/index.ts'
-import type { RecordKeeper } from './record-keeper.ts'
-import type { ComeHome, TaskRecord } from './task-record.ts'
+import type { DownloadState, TaskRecord } from './task-record.ts'
+import type { TaskRecorder } from './task-recorder.ts'
 
-export function noteFolder(book: RecordKeeper, change: Partial<NonNullable<TaskRecord['folder']>>): void {
-  const { folder } = book.record
+export function recordFolder(
+  recorder: TaskRecorder,
+  change: Partial<NonNullable<TaskRecord['folder']>>,
+): void {
+  const { folder } = recorder.record
   if (folder === undefined) return
-  book.update({ folder: { ...folder, ...change } })
-  book.mustWrite()
+  recorder.update({ folder: { ...folder, ...change } })
+  recorder.mustWrite()
 }
 
 /** The files of two members of a group or array together. */
-export function addHomes(one: ComeHome, other: ComeHome): ComeHome {
+export function sumDownloads(one: DownloadState, other: DownloadState): DownloadState {
   const beside = [...one.beside, ...other.beside]
   const more =
     (one.moreBeside ?? 0) + (other.moreBeside ?? 0) + Math.max(0, beside.length - LIMITS.namedPathsMax)
@@ -35,9 +38,14 @@ export function addHomes(one: ComeHome, other: ComeHome): ComeHome {
 
 type Folder = NonNullable<TaskRecord['folder']>
 
-/** The folder of an array after news about the results of a member. @param before what the array knew of them. */
-export function addMemberHome(folder: Folder, node: NodeId, home: ComeHome, before?: ComeHome): Folder {
-  const waiting = (one: ComeHome | undefined, what: 'files' | 'bytes'): number =>
+/** The folder of an array after an update about the results of a member. @param before what the array knew of them. */
+export function addMemberDownload(
+  folder: Folder,
+  node: NodeId,
+  home: DownloadState,
+  before?: DownloadState,
+): Folder {
+  const waiting = (one: DownloadState | undefined, what: 'files' | 'bytes'): number =>
     one && one.state !== 'home' ? one[what] : 0
   const sum = (what: 'files' | 'bytes'): number =>
     Math.max(0, (folder.unfetched?.[what] ?? 0) + waiting(home, what) - waiting(before, what))
@@ -52,6 +60,8 @@ export function addMemberHome(folder: Folder, node: NodeId, home: ComeHome, befo
     ...folder,
     unfetched:
       sum('files') === 0 ? undefined : { node: at, files: sum('files'), bytes: sum('bytes'), expected },
-    ...(home.state === 'home' && { home: folder.home === undefined ? home : addHomes(folder.home, home) }),
+    ...(home.state === 'home' && {
+      home: folder.home === undefined ? home : sumDownloads(folder.home, home),
+    }),
   }
 }

@@ -8,11 +8,11 @@
  * members have ended, and begins another one only if no command can have started.
  */
 import { LIMITS, present, type Reason, type TaskId } from '../base/index.ts'
-import type { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
 import { memberId } from './task-array.ts'
-import { addHomes } from './task-folder.ts'
-import type { ComeHome, TaskRecord } from './task-record.ts'
+import { sumDownloads } from './task-folder.ts'
+import type { DownloadState, TaskRecord } from './task-record.ts'
+import type { TaskRecorder } from './task-recorder.ts'
 import type { GroupMember } from './work.ts'
 
 type Group = NonNullable<TaskRecord['group']>
@@ -30,51 +30,51 @@ export const machinesText = (record: TaskRecord): string =>
     .map(({ nodeId }) => nodeId)
     .join(', ')
 
-const groupOf = ({ record }: RecordKeeper): Group => present(record.group, 'the machines of a group')
+const groupOf = ({ record }: TaskRecorder): Group => present(record.group, 'the machines of a group')
 
 export function beginRound(
-  book: RecordKeeper,
+  recorder: TaskRecorder,
   machines: readonly Omit<GroupMember, 'taskId'>[],
   reason: Reason,
 ): void {
-  const group = groupOf(book)
-  const idOf = (rank: number): TaskId => memberId(book.record.taskId, group.rounds * group.size + rank)
+  const group = groupOf(recorder)
+  const idOf = (rank: number): TaskId => memberId(recorder.record.taskId, group.rounds * group.size + rank)
   const members = machines.map((machine, rank) => ({ ...machine, taskId: idOf(rank) }))
-  book.update({ group: { ...group, members, rounds: group.rounds + 1 } })
-  book.mustWrite()
-  book.enter('leasing', { reason })
+  recorder.update({ group: { ...group, members, rounds: group.rounds + 1 } })
+  recorder.mustWrite()
+  recorder.enter('leasing', { reason })
 }
 
 export function onRoundEvent(
-  book: RecordKeeper,
+  recorder: TaskRecorder,
   event: Extract<SubmitterEvent, { type: `round-${string}` }>,
   place: Place,
 ): void {
-  if (event.type === 'round-noted') return book.note({ detail: event.detail })
-  if (event.type === 'round-ended') return endRound(book, event, place)
-  book.update({ group: { ...groupOf(book), meeting: event.meeting } })
-  book.addRunState('start')
+  if (event.type === 'round-noted') return recorder.addHistory({ detail: event.detail })
+  if (event.type === 'round-ended') return endRound(recorder, event, place)
+  recorder.update({ group: { ...groupOf(recorder), meeting: event.meeting } })
+  recorder.addRunState('start')
   // A restarted submitter must know that commands may have started.
-  book.mustWrite()
-  const ranks = membersOf(book.record).map(({ nodeId }, rank) => `rank ${rank} on ${nodeId}`)
-  book.enter('running', { detail: ranks.join(', ') })
+  recorder.mustWrite()
+  const ranks = membersOf(recorder.record).map(({ nodeId }, rank) => `rank ${rank} on ${nodeId}`)
+  recorder.enter('running', { detail: ranks.join(', ') })
 }
 
-function endRound(book: RecordKeeper, { members, obstacle }: RoundEnded, place: Place): void {
-  if (book.record.state === 'running') return conclude(book, members)
-  if (book.record.cancelRequested) return book.cancelled()
-  if (book.endsAtDeadline()) return
-  const group = groupOf(book)
-  const { peer, isLasting, text = 'the node where it was submitted was restarted' } = obstacle ?? {}
+function endRound(recorder: TaskRecorder, { members, blocker }: RoundEnded, place: Place): void {
+  if (recorder.record.state === 'running') return conclude(recorder, members)
+  if (recorder.record.cancelRequested) return recorder.cancelled()
+  if (recorder.endsAtDeadline()) return
+  const group = groupOf(recorder)
+  const { peer, isLasting, text = 'the node where it was submitted was restarted' } = blocker ?? {}
   if (isLasting === true || group.rounds >= LIMITS.groupRoundsMax)
-    return book.finish('failed', { reason: 'group_not_agreed', error: `no command was started: ${text}` })
-  const refusedBy = book.record.refusedBy.concat(peer ?? [])
-  book.update({ group: { ...group, members: [] }, refusedBy })
+    return recorder.finish('failed', { reason: 'group_not_agreed', error: `no command was started: ${text}` })
+  const refusedBy = recorder.record.refusedBy.concat(peer ?? [])
+  recorder.update({ group: { ...group, members: [] }, refusedBy })
   place({ detail: `all machines were given back: ${text}`, patient: peer === undefined })
 }
 
 /** What a member that has not started means for its round; `undefined` while it may still agree. */
-export function obstacleOfMember(member: TaskRecord): RoundEnded['obstacle'] {
+export function blockerOfMember(member: TaskRecord): RoundEnded['blocker'] {
   const { state, cancelRequested, outcome, stops, attempt, error, on } = member
   if (cancelRequested) return { text: `its member on ${on} was cancelled`, isLasting: true }
   if (state === 'leasing' || state === 'offered') return undefined
@@ -86,31 +86,34 @@ export function obstacleOfMember(member: TaskRecord): RoundEnded['obstacle'] {
 const PASSED_ON: readonly Reason[] = ['timed_out', 'cannot_start', 'out_of_memory']
 
 /** The group has the exit code of the member that failed first, because the others usually fail in consequence. */
-function conclude(book: RecordKeeper, members: readonly TaskRecord[]): void {
+function conclude(recorder: TaskRecorder, members: readonly TaskRecord[]): void {
   const inOrder = members.toSorted((one, other) => (one.endedUnixMs ?? 0) - (other.endedUnixMs ?? 0))
   const failed = inOrder.find(({ state }) => state === 'failed')
-  const isCompleted = members.filter(hasDelivered).length === groupOf(book).size
-  const { folder, cancelRequested } = book.record
+  const isCompleted = members.filter(hasDelivered).length === groupOf(recorder).size
+  const { folder, cancelRequested } = recorder.record
   const outcome = (isCompleted ? inOrder.at(-1) : failed)?.outcome
   const quiet = members.every((member) => member.outcome?.quiet !== false)
-  book.update({
+  recorder.update({
     starts: members.reduce((sum, { starts }) => sum + starts, 0),
     outcome: outcome && { ...outcome, quiet, files: undefined, left: undefined },
     folder: folder && { ...folder, home: homeOf(members) },
   })
-  const troubles = inOrder.flatMap((member) => troubleOf(member) ?? [])
-  if (!isCompleted && !cancelRequested && troubles.length === 0) troubles.push(...silentEndOf(members))
+  const problems = inOrder.flatMap((member) => problemOf(member) ?? [])
+  if (!isCompleted && !cancelRequested && problems.length === 0) problems.push(...silentEndOf(members))
   const error =
-    [...troubles, ...members.flatMap((member) => filesLeftBy(member) ?? [])].join('; ') || undefined
-  if (isCompleted) return book.finish('completed', { error })
-  if (cancelRequested) return book.cancelled(error)
-  book.finish('failed', { reason: PASSED_ON.find((one) => one === failed?.reason) ?? 'member_failed', error })
+    [...problems, ...members.flatMap((member) => filesLeftBy(member) ?? [])].join('; ') || undefined
+  if (isCompleted) return recorder.finish('completed', { error })
+  if (cancelRequested) return recorder.cancelled(error)
+  recorder.finish('failed', {
+    reason: PASSED_ON.find((one) => one === failed?.reason) ?? 'member_failed',
+    error,
+  })
 }
 
 const hasDelivered = ({ state, folder }: TaskRecord): boolean =>
   state === 'completed' && folder?.home?.state !== 'waiting'
 
-function troubleOf({ state, on, error, outcome }: TaskRecord): string | undefined {
+function problemOf({ state, on, error, outcome }: TaskRecord): string | undefined {
   // The loss of an attempt is described with the name of its machine.
   if (error !== undefined) return outcome === undefined ? error : `${on}: ${error}`
   return state === 'failed' ? `${outcome?.signal ?? `exit code ${outcome?.exitCode}`} on ${on}` : undefined
@@ -129,9 +132,9 @@ function filesLeftBy({ folder, on, taskId }: TaskRecord): string | undefined {
   return `\`populi files ${taskId} --get\` fetches the files that wait on ${on}`
 }
 
-function homeOf(members: readonly TaskRecord[]): ComeHome | undefined {
+function homeOf(members: readonly TaskRecord[]): DownloadState | undefined {
   const [first, ...others] = members.flatMap(({ folder }) =>
     folder?.home?.state === 'home' ? folder.home : [],
   )
-  return first && others.reduce(addHomes, first)
+  return first && others.reduce(sumDownloads, first)
 }

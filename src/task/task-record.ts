@@ -61,7 +61,7 @@ const attemptSchema = z.object({
   outputBytes: z.number(),
   /** Where the first byte of this attempt's output lies in the task's log. */
   outputBase: z.number().default(0),
-  /** True from the sending of the offer until the worker is known to be quiet, by a report or by the clocks. */
+  /** True from the sending of the offer until the worker is known to be terminated, by a report or by the clocks. */
   mayExecute: z.boolean().default(true),
   /** The task and its worker allow binding (`binding.ts`). */
   canBind: z.boolean().optional(),
@@ -91,7 +91,7 @@ const changeSchema = z.object({
 })
 
 /** What became of the files that a task made or changed. */
-const comeHomeSchema = z.object({
+const downloadStateSchema = z.object({
   /** `kept`: they wait at the worker until somebody asks for them. */
   state: z.enum(['home', 'kept', 'waiting']),
   files: z.number().default(0),
@@ -121,7 +121,7 @@ const comeHomeSchema = z.object({
   /** Why they are not here yet. */
   error: z.object({ code: z.string(), message: z.string(), hint: z.string() }).optional(),
 })
-export type ComeHome = z.output<typeof comeHomeSchema>
+export type DownloadState = z.output<typeof downloadStateSchema>
 
 /** An attempt that was given up (`earlier-attempts.ts`). `outputBytes` is the part of its output in the task's log. */
 const earlierSchema = attemptSchema
@@ -130,7 +130,7 @@ const earlierSchema = attemptSchema
     number: z.number(),
     outputBase: z.number(),
     outputBytes: z.number(),
-    home: comeHomeSchema.optional(),
+    home: downloadStateSchema.optional(),
   })
 export type EarlierAttempt = Readonly<z.output<typeof earlierSchema>>
 
@@ -151,7 +151,7 @@ const folderSchema = z.object({
   git: z.object({ commit: z.string(), isDirty: z.boolean() }).optional(),
   /** The newest checkpoint that this node has fetched. `home` is set once they were put into the folder. */
   checkpoint: z
-    .object({ path: z.string(), atUnixMs: unixMs, attempt: z.number(), home: comeHomeSchema.optional() })
+    .object({ path: z.string(), atUnixMs: unixMs, attempt: z.number(), home: downloadStateSchema.optional() })
     .optional(),
   /** How the files of its attempts have differed from what the user may expect. */
   warnings: z.array(z.string()).readonly().optional(),
@@ -166,7 +166,7 @@ const folderSchema = z.object({
   /** Each attempt and member takes the folder as it is then. Up to version 0.3, every task with retries, members or `--after` did. */
   followsChanges: z.boolean().optional(),
   /** Absent until the results have been asked for. */
-  home: comeHomeSchema.optional(),
+  home: downloadStateSchema.optional(),
 })
 
 const rangeSchema = z.tuple([z.number(), z.number()]).readonly()

@@ -16,7 +16,7 @@ const filesSchema = z.object({
     .optional(),
   /** The name of the folder, which its copy has as well. */
   name: z.string().min(1).max(LIMITS.fileNameBytesMax),
-  /** The size of its files, for the choice of a node with enough room. */
+  /** The size of its files, for the choice of a node with enough space. */
   bytes: z.number().int().nonnegative().optional(),
   /** Where in the folder the command starts. Absent: in the folder itself. */
   inside: z.string().min(1).optional(),
@@ -27,7 +27,7 @@ const filesSchema = z.object({
   /** Commands with the same value use one copy at the same time. */
   shared: z.string().min(1).max(LIMITS.idBytesMax).optional(),
 })
-export type FilesAlong = z.output<typeof filesSchema>
+export type UploadedFolder = z.output<typeof filesSchema>
 
 const id = <Id extends string>() =>
   z
@@ -116,7 +116,7 @@ export const hasTerminal = (work: Work): boolean => commandOf(work)?.terminal !=
 /** A terminal is for a person who looks at it now, and a command inside a task belongs to that attempt. Neither begins a second time. */
 export const isForNow = (work: Work): boolean => hasTerminal(work) || commandOf(work)?.inside !== undefined
 
-export const filesOf = (work: Work): FilesAlong | undefined => commandOf(work)?.files
+export const filesOf = (work: Work): UploadedFolder | undefined => commandOf(work)?.files
 
 export const membershipOf = (work: Work): Membership | undefined => commandOf(work)?.group
 

@@ -13,7 +13,7 @@ const LETTERS_MIN = 4
 const SUGGESTED_MAX = 3
 const SEPARATORS = /[\s\p{Pd}\p{Pi}\p{Pf}"',.;:_`]+/u
 /** A sentence or a path is something else. */
-const LOOKS_MAX = 6
+const POLLS_MAX = 6
 
 /** @param random a whole number from 0 to `below` − 1, which nobody can predict. */
 export function randomWords(random: (below: number) => number): Words {
@@ -23,7 +23,7 @@ export function randomWords(random: (below: number) => number): Words {
 /** Whether a person probably meant words, and not an invite or the name of a file. */
 export function looksLikeWords(text: string): boolean {
   const typed = wordsOf(text)
-  return typed.length > 1 && typed.length <= LOOKS_MAX && typed.every((word) => /^\p{L}+$/u.test(word))
+  return typed.length > 1 && typed.length <= POLLS_MAX && typed.every((word) => /^\p{L}+$/u.test(word))
 }
 
 /** Accepts capitals, other separators, and words of which at least four letters are there. @throws CodedError `input.invalid` */

@@ -134,7 +134,7 @@ describe('from any view', () => {
         const plan = planVoters(view, NOW, OPTIONS)
         if (plan.type !== 'change') return
         const shrinks = plan.voters.length < view.voters.length
-        const isMended = view.voters.length % 2 === 0 || view.voters.length > 5
+        const isRepaired = view.voters.length % 2 === 0 || view.voters.length > 5
         const isDisplaced = plan.voters.some(
           (peer) => !view.voters.includes(peer) && policyOf(find(view, peer)) === 'always',
         )
@@ -144,7 +144,7 @@ describe('from any view', () => {
         for (const peer of view.voters.filter((one) => !plan.voters.includes(one))) {
           const one = find(view, peer)
           if (one !== undefined) expect(plan.learners).toContain(peer)
-          if (policyOf(one) === 'never' || isMended || isDisplaced) continue
+          if (policyOf(one) === 'never' || isRepaired || isDisplaced) continue
           if (isFar(peer) && isNearerChosen) continue
           if (one?.kind === 'laptop' && view.peers.some((other) => other.kind === 'desktop')) continue
           const enough = shrinks && awayMs(one) > 0 ? OPTIONS.shrinkDelayMs : OPTIONS.deadVoterDelayMs
@@ -224,7 +224,7 @@ class Mesh {
     }
   }
 
-  look(): void {
+  poll(): void {
     const sightings = [...this.isUp].map(([peer, isConnected]) => ({
       peer,
       isConnected,
@@ -254,7 +254,7 @@ class Mesh {
 
   run(ms: number): void {
     const end = this.now + ms
-    for (; this.now < end; this.now = bootMs(this.now + 20)) this.look()
+    for (; this.now < end; this.now = bootMs(this.now + 20)) this.poll()
   }
 }
 
@@ -349,7 +349,7 @@ describe('every mix of machines that are all on', () => {
       const changes = [...mesh.changes]
       for (const self of mesh.view.voters) {
         mesh.view = { ...mesh.view, self }
-        mesh.look()
+        mesh.poll()
       }
       expect(mesh.changes, `${kinds}`).toEqual(changes)
     }

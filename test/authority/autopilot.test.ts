@@ -51,12 +51,12 @@ function plan(given: VoterView): string {
 }
 
 function short(made: VoterPlan): string {
-  const letters = (peers: readonly PeerId[]) => peers.map((one) => one.slice('peer-'.length)).join('')
+  const messages = (peers: readonly PeerId[]) => peers.map((one) => one.slice('peer-'.length)).join('')
   switch (made.type) {
     case 'change':
-      return `${letters(made.voters)} + ${letters(made.learners)}`
+      return `${messages(made.voters)} + ${messages(made.learners)}`
     case 'transfer':
-      return `transfer to ${letters([made.to])}`
+      return `transfer to ${messages([made.to])}`
     case 'none':
       return 'none'
   }

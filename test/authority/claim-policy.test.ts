@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { mayHandle } from '../../src/authority/claim-policy.ts'
-import type { Letter } from '../../src/authority/legacy-rows.ts'
+import type { MailMessage } from '../../src/authority/legacy-rows.ts'
 import { unixMs } from '../../src/base/index.ts'
 
-const letter = (about: Partial<Letter>): Letter => ({
+const message = (about: Partial<MailMessage>): MailMessage => ({
   id: 1,
   receiver: '1',
   priority: 128,
@@ -36,7 +36,7 @@ describe('the messages that a node may handle', () => {
     ['of its own', 'public', 'new', true],
   ])('message %j, node %j of trust %j: %j', (privacyClass, visibility, trust, expected) => {
     const node = { visibility, trust_tier: trust }
-    expect(mayHandle(letter({ privacyClass }), node, undefined)).toBe(expected)
+    expect(mayHandle(message({ privacyClass }), node, undefined)).toBe(expected)
   })
 
   const policy = {
@@ -44,7 +44,7 @@ describe('the messages that a node may handle', () => {
     min_priority: 10,
     slots: [{ task_kind: 'text_infer' }, { task_kind: 'embed' }],
   }
-  it.each<[string, Partial<Letter>, object, string | undefined, boolean]>([
+  it.each<[string, Partial<MailMessage>, object, string | undefined, boolean]>([
     ['as donated', {}, {}, undefined, true],
     ['not opted in', {}, { public_mesh_opt_in: false }, undefined, false],
     ['below its priority', { priority: 9 }, {}, undefined, false],
@@ -65,6 +65,6 @@ describe('the messages that a node may handle', () => {
     ['with lists that are null', {}, { allowed_users: null, denied_users: null }, undefined, true],
   ])('a public message for a donor: %s', (_, about, changes, owner, expected) => {
     const node = { visibility: 'public', donation_policy: { ...policy, ...changes } }
-    expect(mayHandle(letter({ privacyClass: 'public', ...about }), node, owner)).toBe(expected)
+    expect(mayHandle(message({ privacyClass: 'public', ...about }), node, owner)).toBe(expected)
   })
 })

@@ -74,7 +74,7 @@ export class LeaseWorld {
       this.after(this.latency(), () => {
         const { leaseId, ttlMs } = lease
         this.held = new HeldLease({ leaseId, ttlMs, from: sentAt, driftRatio: RHO, budget: BUDGET })
-        this.noteSpan()
+        this.recordSpan()
         this.holderTick()
       })
     })
@@ -103,7 +103,7 @@ export class LeaseWorld {
           if (!answer.ok) return held.refused()
           this.renewals += 1
           held.renewed(sentAt, answer.ttlMs ?? ttlMs)
-          this.noteSpan()
+          this.recordSpan()
         })
       }),
     )
@@ -158,9 +158,9 @@ export class LeaseWorld {
     return { first, second, afterwards: [...afterwards, ...live] }
   }
 
-  private noteSpan(): void {
-    const { quietBy } = this.held?.plan ?? { quietBy: bootMs(0) }
-    const until = (quietBy - this.holderClock.offsetMs) / this.holderClock.rate
+  private recordSpan(): void {
+    const { terminatedBy } = this.held?.plan ?? { terminatedBy: bootMs(0) }
+    const until = (terminatedBy - this.holderClock.offsetMs) / this.holderClock.rate
     this.executedUntil = Math.max(this.executedUntil, until)
   }
 

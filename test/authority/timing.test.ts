@@ -32,13 +32,13 @@ describe('the timing argument', () => {
           const rho = 0.01
           const holderRate = 1 + holderDrift * rho * 0.999
           const leaderRate = 1 + leaderDrift * rho * 0.999
-          const { quietBy } = planLease(bootMs(sentReal * holderRate), ttlMs, rho, budget)
+          const { terminatedBy } = planLease(bootMs(sentReal * holderRate), ttlMs, rho, budget)
           const expiry = new LeaseExpiry(rho)
           const applied = bootMs((sentReal + delay) * leaderRate)
           expiry.begin([], applied)
           expiry.start(lease(1, ttlMs), applied)
-          const quietReal = quietBy / holderRate
-          // At the moment at which the holder becomes quiet, the leader must not be ready to expire the lease.
+          const quietReal = terminatedBy / holderRate
+          // At the moment at which the holder has terminated, the leader must not be ready to expire the lease.
           expect(expiry.due(bootMs(quietReal * leaderRate))).toEqual([])
         },
       ),
@@ -77,7 +77,7 @@ describe('a held lease', () => {
     new HeldLease({ leaseId: 1 as LeaseId, ttlMs: 9000, from: bootMs(0), driftRatio: 0.01, budget })
 
   it('plans its end backwards from the time at which the holder must be quiet', () => {
-    expect(held().plan).toEqual({ renewAt: 3000, termAt: 8160, killAt: 8660, quietBy: 8910 })
+    expect(held().plan).toEqual({ renewAt: 3000, termAt: 8160, killAt: 8660, terminatedBy: 8910 })
   })
 
   it('is renewed after a third, again while no answer comes, and its new span counts from the sending of the renewal', () => {
@@ -87,14 +87,14 @@ describe('a held lease', () => {
     expect(lease.tick(bootMs(3001))).toBe('none')
     expect(lease.tick(bootMs(3750))).toBe('renew')
     lease.renewed(bootMs(3000), 9000)
-    expect(lease.plan.quietBy).toBe(3000 + 8910)
+    expect(lease.plan.terminatedBy).toBe(3000 + 8910)
     expect(lease.tick(bootMs(5999))).toBe('none')
   })
 
   it('has the TTL of its last renewal, and is renewed after each third of that', () => {
     const lease = held()
     lease.renewed(bootMs(3000), 60_000)
-    expect(lease.plan).toMatchObject({ renewAt: 23_000, quietBy: 3000 + 59_400 })
+    expect(lease.plan).toMatchObject({ renewAt: 23_000, terminatedBy: 3000 + 59_400 })
     expect(lease.tick(bootMs(23_000))).toBe('renew')
     expect(lease.tick(bootMs(23_000 + 4999))).toBe('none')
     expect(lease.tick(bootMs(23_000 + 5000))).toBe('renew')
@@ -104,13 +104,13 @@ describe('a held lease', () => {
     const lease = held()
     lease.revoked(bootMs(4000))
     expect(lease.tick(bootMs(4000))).toBe('revoked')
-    expect(lease.plan).toMatchObject({ termAt: 4000, killAt: 4500, quietBy: 4750 })
+    expect(lease.plan).toMatchObject({ termAt: 4000, killAt: 4500, terminatedBy: 4750 })
   })
 
   it('that is revoked near its end is still quiet by the end of its span', () => {
     const lease = held()
     lease.revoked(bootMs(8300))
-    expect(lease.plan).toMatchObject({ termAt: 8160, killAt: 8660, quietBy: 8910 })
+    expect(lease.plan).toMatchObject({ termAt: 8160, killAt: 8660, terminatedBy: 8910 })
   })
 
   it('that has ended is not revived by a later answer', () => {
@@ -146,7 +146,7 @@ describe('a held lease', () => {
     const lease = held()
     lease.renewed(bootMs(5000), 9000)
     lease.renewed(bootMs(4000), 9000)
-    expect(lease.plan.quietBy).toBe(5000 + 8910)
+    expect(lease.plan.terminatedBy).toBe(5000 + 8910)
   })
 
   it('with a TTL too short for the whole budget keeps the time after KILL and shortens the grace', () => {
@@ -157,7 +157,7 @@ describe('a held lease', () => {
         (ttlMs, graceMs) => {
           const plan = planLease(bootMs(0), ttlMs, 0.01, { graceMs, proofMs: 250 })
           expect(plan.termAt).toBeLessThanOrEqual(plan.killAt)
-          expect(plan.killAt + 250).toBeCloseTo(plan.quietBy)
+          expect(plan.killAt + 250).toBeCloseTo(plan.terminatedBy)
           expect(plan.termAt).toBeGreaterThanOrEqual(plan.renewAt)
         },
       ),

@@ -8,7 +8,7 @@ class Machine implements ClockSource {
   private asleepMs: number
   wall = 1_700_000_000_000.4
   /** Values to return when the uptime is read. */
-  looks = 0
+  polls = 0
 
   constructor(awakeMs: number, asleepMs = 0) {
     this.awakeMs = awakeMs
@@ -30,7 +30,7 @@ class Machine implements ClockSource {
   }
 
   uptimeMs(): number {
-    this.looks += 1
+    this.polls += 1
     return Math.floor((this.awakeMs + this.asleepMs) / 10) * 10
   }
 
@@ -109,12 +109,12 @@ describe('a clock that counts suspended time', () => {
   test('while nothing jumps the uptime, a file, is looked at once in 50 ms', () => {
     const machine = new Machine(5000)
     const clock = new SystemClock(machine)
-    const before = machine.looks
+    const before = machine.polls
     for (let reading = 0; reading < 1000; reading++) {
       machine.run(1)
       clock.now()
     }
-    expect(machine.looks - before).toBe(20)
+    expect(machine.polls - before).toBe(20)
   })
 
   test('over any course of running and sleeping it never goes back and stays within 25 ms of the truth per sleep', () => {

@@ -6,7 +6,7 @@ import { cli } from './support.ts'
 
 const ASKED = { node: 'attic', on: true, reason: undefined, until: undefined, drainMs: undefined }
 
-/** The state of attic at each look; the last one stays. */
+/** The state of attic at each poll; the last one stays. */
 function seen(views: readonly Partial<NodeView>[]): FakeControl {
   const control = new FakeControl()
   let at = 0

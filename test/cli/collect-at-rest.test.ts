@@ -5,7 +5,7 @@ const MIB = 1024 ** 2
 
 function world() {
   const state = { busy: 0, rss: 180 * MIB, collections: 0 }
-  const look = collectorAtRest({
+  const poll = collectorAtRest({
     busyPart: () => state.busy,
     rssBytes: () => state.rss,
     collect: () => {
@@ -13,39 +13,39 @@ function world() {
       state.rss = 120 * MIB
     },
   })
-  return { state, look }
+  return { state, poll }
 }
 
 describe('memory at rest', () => {
   it('is given back at the first look without work, and not while there is some', () => {
-    const { state, look } = world()
+    const { state, poll } = world()
     state.busy = 0.5
-    look()
+    poll()
     expect(state.collections).toBe(0)
     state.busy = 0.02
-    look()
+    poll()
     expect(state.collections).toBe(1)
   })
 
   it('is let be until there is more again', () => {
-    const { state, look } = world()
-    const look9 = (): void => {
-      for (let count = 0; count < 9; count += 1) look()
+    const { state, poll } = world()
+    const sample9 = (): void => {
+      for (let count = 0; count < 9; count += 1) poll()
     }
-    look()
+    poll()
     state.rss += 4 * MIB
-    look9()
+    sample9()
     expect(state.collections).toBe(1)
     state.rss += 4 * MIB
-    look9()
+    sample9()
     expect(state.collections).toBe(2)
   })
 
   it('is not collected all the time, however soon there is more', () => {
-    const { state, look } = world()
+    const { state, poll } = world()
     for (let count = 0; count < 90; count += 1) {
       state.rss += 20 * MIB
-      look()
+      poll()
     }
     expect(state.collections).toBe(10)
   })
@@ -55,8 +55,8 @@ describe('memory at rest', () => {
     const collect = (): void => {
       state.collections += 1
     }
-    const look = collectorAtRest({ busyPart: () => 0, rssBytes: () => state.rss, collect })
-    for (let count = 0; count < 10; count += 1) look()
+    const poll = collectorAtRest({ busyPart: () => 0, rssBytes: () => state.rss, collect })
+    for (let count = 0; count < 10; count += 1) poll()
     expect(state.collections).toBe(1)
   })
 })

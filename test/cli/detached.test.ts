@@ -111,7 +111,7 @@ test('logs: a connection that broke is no end of the task', async () => {
   const control = new FakeControl()
   control.onLogs = () =>
     Promise.reject(
-      new CodedError('control.interrupted', { what: 'the output of task 81', look: 'populi logs 81' }),
+      new CodedError('control.interrupted', { what: 'the output of task 81', poll: 'populi logs 81' }),
     )
   expect((await cli(['logs', '-f', '81'], { control })).code).toBe(5)
 })

@@ -94,7 +94,7 @@ test('--follow: what was missed is told beside the events, and as an object with
 test('--follow: a node that goes away is a failure with its exit code', async () => {
   const control = new FakeControl()
   control.onFollow = () =>
-    Promise.reject(new CodedError('control.interrupted', { what: 'the events', look: 'populi status' }))
+    Promise.reject(new CodedError('control.interrupted', { what: 'the events', poll: 'populi status' }))
   expect(await cli(['events', '--follow'], { control })).toMatchObject({ code: 5, out: '' })
 })
 

@@ -26,10 +26,10 @@ test('gpus: a mesh without any, and a driver that cannot be used', async () => {
 
 test('gpus --watch: this node alone, with what it does now, again and again', async () => {
   const control = new FakeControl()
-  let looks = 0
+  let polls = 0
   control.gpus = async () => {
-    looks += 1
-    if (looks === 4) throw new CodedError('node.stopping')
+    polls += 1
+    if (polls === 4) throw new CodedError('node.stopping')
     return GPUS
   }
   const { out } = await cli(['gpus', '--watch'], { control })

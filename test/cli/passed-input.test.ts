@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { LookedAtInput } from '../../src/cli/passed-input.ts'
+import { PeekedInput } from '../../src/cli/passed-input.ts'
 import type { WaitingInput } from '../../src/os/linux/waiting-input.ts'
 
 class FakeInput implements WaitingInput {
@@ -15,7 +15,7 @@ class FakeInput implements WaitingInput {
     this.hasEnded = hasEnded
   }
 
-  look(max: number): Uint8Array | undefined {
+  peek(max: number): Uint8Array | undefined {
     return this.text === '' && !this.hasEnded ? undefined : Buffer.from(this.text.slice(0, max))
   }
 
@@ -33,7 +33,7 @@ function passed(waiting: FakeInput, pause = async (): Promise<void> => undefined
     yield Buffer.from(waiting.text)
     waiting.text = ''
   }
-  const input = new LookedAtInput({ waiting, rest, pause })
+  const input = new PeekedInput({ waiting, rest, pause })
   return { input, pieces: input.pieces[Symbol.asyncIterator]() }
 }
 
@@ -68,7 +68,7 @@ test('a command that has read 16 KiB gets the rest as a stream', async () => {
   expect((await pieces.next()).value).toHaveLength(20_000 - 16_384)
 })
 
-/** Looks at its input, takes four bytes, and leaves the rest to the next program. */
+/** Peeks at its input, takes four bytes, and leaves the rest to the next program. */
 const TAKE_FOUR = `
   import { openWaitingInput } from '${new URL('../../src/os/linux/waiting-input.ts', import.meta.url).href}'
   const input = await openWaitingInput(0)

@@ -130,7 +130,7 @@ function fakeDeps(control: FakeControl): CliDeps {
     lendAtRest: async ({ on = false }) => ({ lends: on, because: [] }),
     checkStore: async () => SOUND,
     machineAtRest: async () => undefined,
-    setAside: async (dataDir) => ({ path: `${dataDir}.old`, putBack: () => true }),
+    archiveDataDir: async (dataDir) => ({ path: `${dataDir}.old`, putBack: () => true }),
     isInUse: async () => false,
     readMembership: (path) => Promise.reject(new CodedError('store.absent', { path })),
     checkOwnInvite: async () => undefined,

@@ -1,4 +1,4 @@
-/** What `run`, `submit` and `wait` say of a folder that goes along. */
+/** What `run`, `submit` and `wait` say of a folder that is uploaded. */
 import { expect, it } from 'vitest'
 import { type LeaseId, unixMs } from '../../src/base/index.ts'
 import type { FilesMoved, LeftOutView, RunEvent, TaskView } from '../../src/node/control/index.ts'

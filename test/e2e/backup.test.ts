@@ -12,13 +12,13 @@ import { PATIENT, untilLeader } from './support/conditions.ts'
 import { ran, TestMesh } from './support/mesh.ts'
 
 const ROWS = 10_000
-const figures = z.looseObject({ rows: z.record(z.string(), z.number()), digest: z.string() })
-type Figures = z.output<typeof figures>
+const statistics = z.looseObject({ rows: z.record(z.string(), z.number()), digest: z.string() })
+type Statistics = z.output<typeof statistics>
 
 let mesh: TestMesh
 let desk: DemoNode
 const others = new Map<string, DemoNode>()
-let saved: Figures
+let saved: Statistics
 let lastToken: number
 
 /** Only desk votes. */
@@ -32,8 +32,8 @@ function machine(name: string): DemoNode {
 const controlOf = ({ dataDir }: DemoNode) => controlClient(dataDir, PATIENT.timeout)
 
 async function meet(node: DemoNode, name: string): Promise<void> {
-  const look = async () => (await controlOf(node).nodes()).find(({ nodeId }) => nodeId === name)
-  await expect.poll(look).toMatchObject({ status: 'alive', remoteExecute: true, link: { path: 'loopback' } })
+  const poll = async () => (await controlOf(node).nodes()).find(({ nodeId }) => nodeId === name)
+  await expect.poll(poll).toMatchObject({ status: 'alive', remoteExecute: true, link: { path: 'loopback' } })
 }
 
 async function admit(name: string, role: 'admin' | 'worker'): Promise<void> {
@@ -43,9 +43,9 @@ async function admit(name: string, role: 'admin' | 'worker'): Promise<void> {
   await meet(desk, name)
 }
 
-async function sealed(node: DemoNode, words: readonly string[], file = 'mesh.backup'): Promise<Figures> {
+async function sealed(node: DemoNode, words: readonly string[], file = 'mesh.backup'): Promise<Statistics> {
   const argv = [...words, join(mesh.folder, file), '--json', '--passphrase-file', '-']
-  return figures.parse(JSON.parse(await node.cli(argv, 'tiger maple canoe violin\n')))
+  return statistics.parse(JSON.parse(await node.cli(argv, 'tiger maple canoe violin\n')))
 }
 
 async function expectRefusal(text: string): Promise<void> {

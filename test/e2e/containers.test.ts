@@ -11,7 +11,7 @@ import {
   EngineLab,
   IMAGE,
   LAB_UID,
-  labObstacle,
+  labBlocker,
   REGISTRY,
 } from '../../bootstrap/containers/engine-lab.ts'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
@@ -43,10 +43,10 @@ PATH=${theLab().env['PATH']} exec ${engine} "$@"
 `
 
 beforeAll(async () => {
-  const obstacle = labObstacle()
-  lab = obstacle === undefined ? await EngineLab.open().catch(() => undefined) : undefined
+  const blocker = labBlocker()
+  lab = blocker === undefined ? await EngineLab.open().catch(() => undefined) : undefined
   for (const engine of ENGINES) {
-    if (lab === undefined) refused.set(engine, obstacle ?? 'this machine refuses namespaces')
+    if (lab === undefined) refused.set(engine, blocker ?? 'this machine refuses namespaces')
     await lab?.start(engine).catch((error) => refused.set(engine, `this machine refuses ${engine}: ${error}`))
   }
   if (lab === undefined) return

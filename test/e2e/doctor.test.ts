@@ -9,7 +9,7 @@ import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { PATIENT } from './support/conditions.ts'
-import { type MachineName, NetworkLab, obstacle, overlayAddress } from './support/network-lab.ts'
+import { blocker, type MachineName, NetworkLab, overlayAddress } from './support/network-lab.ts'
 
 const diagnosisShape = z.object({
   findings: z.array(z.object({ code: z.string(), node: z.string(), message: z.string(), hint: z.string() })),
@@ -21,7 +21,7 @@ type Diagnosis = z.output<typeof diagnosisShape>
 const PORTS = { peer: 9846, facade: 9847 }
 
 /** CI must run these tests, so there they fail where they are impossible. */
-const reason = process.env['CI'] === 'true' ? undefined : obstacle()
+const reason = process.env['CI'] === 'true' ? undefined : blocker()
 if (reason !== undefined)
   process.stderr.write(`the tests of populi doctor in real networks are skipped: ${reason}\n`)
 

@@ -74,7 +74,7 @@ const page = (port: number): Promise<string> =>
     () => 'closed',
   )
 
-/** The status with which the façade of the node answers an older program that registers with the mesh. */
+/** The status with which the façade of the node answers a legacy client that registers with the mesh. */
 async function askFacade(node: DemoNode): Promise<number> {
   const [url] = (await node.status()).facadeUrls
   const body = JSON.stringify({ id: 'old-program', capabilities: {}, version: 'x', last_seen_unix_ms: 0 })

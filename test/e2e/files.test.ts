@@ -77,7 +77,7 @@ it('2 nodes: what a .gitignore names goes along with --with', async () => {
 
 it('2 nodes: a folder for which the other node has no room is refused before anything travels', async () => {
   await write({ 'data/photos': '' })
-  // A file without content takes no room here, whatever its size is.
+  // A file without content takes no space here, whatever its size is.
   await truncate(join(project, 'data/photos'), 8 * 2 ** 40)
   const { stderr, code } = await populi('run', '--with', 'data', '--on', 'attic', '--', 'cat', 'notes.md')
   expect(stderr).toMatch(

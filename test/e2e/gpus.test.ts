@@ -1,4 +1,4 @@
-/** Real nodes with a fake GPU driver: what a user sees of a GPU that is not quiet. */
+/** Real nodes with a fake GPU driver: what a user sees of a GPU that is not released. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -82,7 +82,7 @@ describe.skipIf(compiler === undefined)('2 real nodes with GPUs', () => {
     return { output, letGo: () => writeFile(gate, '') }
   }
 
-  /** Without events about the owner's programs, because a look may see the command while it runs. */
+  /** Without events about the owner's programs, because a poll may see the command while it runs. */
   async function eventsOfAttic(kind: string): Promise<readonly string[]> {
     const out = await mesh.get('attic').cli(['events', '--json', '--kind', kind])
     return out

@@ -3,7 +3,7 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
-import { ENGINES, EngineLab, IMAGE, labObstacle } from '../../bootstrap/containers/engine-lab.ts'
+import { ENGINES, EngineLab, IMAGE, labBlocker } from '../../bootstrap/containers/engine-lab.ts'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { PATIENT } from './support/conditions.ts'
 import { typedIn } from './support/mesh.ts'
@@ -11,8 +11,8 @@ import { typedIn } from './support/mesh.ts'
 it.for(ENGINES)(
   "2 real nodes, %s: a guest's container can change no user or owner, has no variables or older routes, and only reads a named path",
   async (engine, { skip }) => {
-    const obstacle = labObstacle()
-    if (obstacle !== undefined) skip(`left out, because ${obstacle}`)
+    const blocker = labBlocker()
+    if (blocker !== undefined) skip(`left out, because ${blocker}`)
     const lab = await EngineLab.open().catch((error) => skip(`left out: ${error}`))
     const nodes: DemoNode[] = []
     onTestFinished(async () => {

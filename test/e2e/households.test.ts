@@ -147,8 +147,8 @@ describe.each(isShortRun ? HOUSEHOLDS.slice(0, 1) : HOUSEHOLDS)('$title', (house
     // Evening.
     const schedule = way.toLowerCase()
     const cron = ['--cron', `*/${DUE_EVERY_S} * * * * *`, '--on', worker]
-    const note = ['--', 'sh', '-c', 'echo $POPULI_DUE_TIME >> "$0/due"', night]
-    await submitter.cli(['schedule', 'add', schedule, ...cron, ...note])
+    const notice = ['--', 'sh', '-c', 'echo $POPULI_DUE_TIME >> "$0/due"', night]
+    await submitter.cli(['schedule', 'add', schedule, ...cron, ...notice])
     const submitted = [
       await submit(submitter, 'submit', '--on', worker),
       await submit(submitter, 'files', '--on', worker, '--files'),

@@ -22,7 +22,7 @@ describe('3 real nodes and the orders of their admin', () => {
       if (output.includes('up')) up.resolve(taskId)
     })
     const taskId = await up.promise
-    // The task runs again at home when b is quiet, so other processes of the task may exist.
+    // The task runs again at home when b is terminated, so other processes of the task may exist.
     const onB = await processesOf(taskId)
     expect(onB.length).toBeGreaterThan(0)
     expect(await mesh.get('c').cli(['admin', 'quarantine', 'B', '--reason', 'smoke'])).toContain(

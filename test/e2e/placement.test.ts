@@ -77,19 +77,19 @@ describe.skipIf(compiler === undefined)('5 real nodes with GPUs of their own', (
   const taskOf = (id: string) => mesh.get('desk').json(taskShape, ['task', id.trim()])
 
   it('tasks are placed according to their needs and the matrix of work types', async () => {
-    const look = ['--', 'sh', '-c', 'echo "$CUDA_VISIBLE_DEVICES"']
-    expect(await ask('run', '-q', '--min-vram', '10GiB', ...look)).toBe(`${RTX.uuid}\n`)
-    expect(await ask('run', '-q', '--min-vram', '40GiB', ...look)).toBe(`${A100.uuid}\n`)
+    const poll = ['--', 'sh', '-c', 'echo "$CUDA_VISIBLE_DEVICES"']
+    expect(await ask('run', '-q', '--min-vram', '10GiB', ...poll)).toBe(`${RTX.uuid}\n`)
+    expect(await ask('run', '-q', '--min-vram', '40GiB', ...poll)).toBe(`${A100.uuid}\n`)
     // The only machine with two GPUs is rented, so it gets only tasks that name it.
-    expect(await refusalOf(ask('run', '-q', '--gpus', '2', ...look))).toContain(
+    expect(await refusalOf(ask('run', '-q', '--gpus', '2', ...poll))).toContain(
       'only when it is requested by name',
     )
-    expect(await ask('run', '-q', '--gpus', '2', '--on', 'barn', ...look)).toContain(A100.uuid)
+    expect(await ask('run', '-q', '--gpus', '2', '--on', 'barn', ...poll)).toContain(A100.uuid)
     // A label does not count as a GPU.
-    expect(await refusalOf(ask('run', '-q', '--gpus', '1', '--label', 'gpu', ...look))).toContain(
+    expect(await refusalOf(ask('run', '-q', '--gpus', '1', '--label', 'gpu', ...poll))).toContain(
       'has fewer GPUs',
     )
-    expect(await ask('run', '-q', '--label', 'gpu', ...look)).toBe('\n')
+    expect(await ask('run', '-q', '--label', 'gpu', ...poll)).toBe('\n')
   })
 
   it('a task without a free GPU waits; a task on an unplugged GPU goes on, and waiting tasks go elsewhere', async () => {

@@ -14,10 +14,10 @@ import { CLI, DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { untilAllSee } from './support/conditions.ts'
 import { addressOf, modelsEnv, placesOf } from './support/models.ts'
-import { type MachineName, NetworkLab, obstacle, overlayAddress } from './support/network-lab.ts'
+import { blocker, type MachineName, NetworkLab, overlayAddress } from './support/network-lab.ts'
 
 /** CI must run these tests, so there they fail where they are impossible. */
-const reason = process.env['CI'] === 'true' ? undefined : obstacle()
+const reason = process.env['CI'] === 'true' ? undefined : blocker()
 if (reason !== undefined)
   process.stderr.write(`the tests of waking in real networks are skipped: ${reason}\n`)
 

@@ -28,8 +28,8 @@ describe('a command opens its output by name', () => {
 describe('the pipes of a command', () => {
   test('are its only open files, and no other command has them', async () => {
     const client = await startedClient()
-    const lookAtIt = shell('for fd in 0 1 2 3 4 5 6 7 8 9 [1-9][0-9]; do readlink /proc/$$/fd/$fd; done')
-    const all = Array.from({ length: 40 }, () => run(client, lookAtIt))
+    const inspectIt = shell('for fd in 0 1 2 3 4 5 6 7 8 9 [1-9][0-9]; do readlink /proc/$$/fd/$fd; done')
+    const all = Array.from({ length: 40 }, () => run(client, inspectIt))
     await Promise.all(all.map((execution) => execution.ended))
     const pipes = all.flatMap((execution) => {
       const [input, ...output] = execution.text().trim().split('\n')

@@ -6,7 +6,7 @@ import { type ExecutionId, silentLogger } from '../../src/base/index.ts'
 import { CommandGroup } from '../../src/exec/command-group.ts'
 import { claimDelegation, type GroupHost, NO_DELEGATION } from '../../src/exec/delegation.ts'
 import { GuardianClient } from '../../src/exec/index.ts'
-import { ProcessSearch } from '../../src/exec/quiet.ts'
+import { ProcessSearch } from '../../src/exec/termination.ts'
 import { run, temporaryDirectory } from './world.ts'
 
 const GROUP = '/user.slice/user-1000.slice/user@1000.service/app.slice/populi.service'
@@ -32,9 +32,9 @@ test.each([
   ['cpu memory pids', '+memory +cpu', []],
   ['cpuset memory pids', '+memory', ['cpu_not_delegated']],
   ['cpu pids', '+cpu', ['memory_not_delegated']],
-])('with the controllers %s, the node moves aside and passes on %s', async (given, passed, obstacles) => {
+])('with the controllers %s, the node moves aside and passes on %s', async (given, passed, blockers) => {
   const { folder, ...host } = machine({}, given)
-  expect(await claimDelegation(silentLogger, host)).toEqual({ folder, obstacles })
+  expect(await claimDelegation(silentLogger, host)).toEqual({ folder, blockers })
   expect(readFileSync(join(folder, 'node/cgroup.procs'), 'utf8')).toBe(String(process.pid))
   expect(readFileSync(join(folder, 'cgroup.subtree_control'), 'utf8')).toBe(passed)
 })
@@ -56,7 +56,7 @@ test.each([
 test('a machine with version 1 of control groups says so', async () => {
   const host = machine()
   rmSync(join(host.groupsFolder, 'cgroup.controllers'))
-  expect((await claimDelegation(silentLogger, host)).obstacles).toEqual(['limits_need_cgroup_v2'])
+  expect((await claimDelegation(silentLogger, host)).blockers).toEqual(['limits_need_cgroup_v2'])
 })
 
 test.each([
@@ -87,9 +87,9 @@ test('a group with a hidden process is killed, and is not quiet until the kernel
     groupOutlivesLeader: false,
     controlGroup,
   })
-  expect(await search.look()).toEqual({ found: [], isQuiet: false })
+  expect(await search.scan()).toEqual({ found: [], isTerminated: false })
   search.kill([], 0)
   expect(statSync(file('cgroup.kill')).size).toBe(1)
   writeFileSync(file('cgroup.events'), 'populated 0\nfrozen 0\n')
-  await expect.poll(() => search.look()).toEqual({ found: [], isQuiet: true })
+  await expect.poll(() => search.scan()).toEqual({ found: [], isTerminated: true })
 })

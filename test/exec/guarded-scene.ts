@@ -63,7 +63,7 @@ export function begin(script: string, deadline = NO_DEADLINE): Scene {
     text: () => Buffer.concat(pieces).toString(),
     pass: (ms) => {
       now += ms
-      execution.look()
+      execution.poll()
     },
   }
 }

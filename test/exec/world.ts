@@ -1,5 +1,5 @@
 /**
- * Helpers for the tests of this room. They find real processes by their command line, independently of the code under
+ * Helpers for the tests of this module. They find real processes by their command line, independently of the code under
  * test.
  */
 import { type ChildProcess, spawn } from 'node:child_process'

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { LIMITS, silentLogger } from '../../src/base/index.ts'
 import { AmdDriver } from '../../src/gpu/amd-driver.ts'
-import { AmdClient, captureGpus, type Device, type DriverLook } from '../../src/gpu/index.ts'
+import { AmdClient, captureGpus, type Device, type DriverSample } from '../../src/gpu/index.ts'
 import { AmdTree, addressOf, deviceOf, GiB, MiB } from './amd-tree.ts'
 import { compiler, DEVICES, FakeDriver } from './fake-nvml/fake-driver.ts'
 
@@ -14,8 +14,9 @@ function newTree(): AmdTree {
   return tree
 }
 
-const devicesIn = (look: DriverLook): readonly Device[] => (look.state === 'ready' ? look.devices : [])
-const devicesOf = ({ root }: AmdTree): readonly Device[] => devicesIn(new AmdDriver(root).look())
+const devicesIn = (sample: DriverSample): readonly Device[] =>
+  sample.state === 'ready' ? sample.devices : []
+const devicesOf = ({ root }: AmdTree): readonly Device[] => devicesIn(new AmdDriver(root).sample())
 
 describe('identity', () => {
   it('selects a GPU by its id, and by its position if the id is missing or repeated', () => {
@@ -96,7 +97,7 @@ describe('programs', () => {
     const tree = newTree().card(0)
     const driver = new AmdDriver(tree.root)
     tree.computes(42, 'python3', 0, GiB).draws(43, 'game', 0, GiB)
-    expect(devicesIn(driver.look(true))).toMatchObject([
+    expect(devicesIn(driver.sample(true))).toMatchObject([
       { processes: { value: [{ pid: 42 }] }, graphics: { value: [] } },
     ])
   })
@@ -110,7 +111,7 @@ describe('power and faults', () => {
     const temperatureAt = (ms: number, degrees: number) => {
       now = ms
       tree.write(deviceOf(0), { 'hwmon/hwmon2/temp1_input': degrees * 1000 })
-      const fact = devicesIn(driver.look())[0]?.temperatureC ?? {}
+      const fact = devicesIn(driver.sample())[0]?.temperatureC ?? {}
       return 'value' in fact ? fact.value : undefined
     }
     expect(temperatureAt(0, 40)).toBeUndefined()
@@ -124,13 +125,13 @@ describe('power and faults', () => {
     const tree = newTree().card(0)
     let now = 0
     const driver = new AmdDriver(tree.root, () => now)
-    driver.look()
+    driver.sample()
     tree.remove('sys')
-    expect(devicesIn(driver.look())).toMatchObject([
+    expect(devicesIn(driver.sample())).toMatchObject([
       { uuid: { value: addressOf(0) }, processes: { missing: 'lost' } },
     ])
     now = LIMITS.gpuLostMsMax + 1
-    expect(driver.look().state).toBe('absent')
+    expect(driver.sample().state).toBe('absent')
   })
 
   it('a read that hangs makes the driver silent, and does not block the caller', async () => {
@@ -139,7 +140,7 @@ describe('power and faults', () => {
     execFileSync('mkfifo', [join(tree.root, deviceOf(0), 'gpu_busy_percent')])
     const client = new AmdClient({ root: tree.root, logger: silentLogger, answerMsMax: 1000 })
     onTestFinished(() => client.stop())
-    expect((await client.look()).state).toBe('silent')
+    expect((await client.sample()).state).toBe('silent')
   })
 })
 
@@ -166,7 +167,7 @@ describe('capture', () => {
       { processes: { value: [{ name: 'program-1' }] }, amd: { rocm: { selector: 'GPU-0002000000000000' } } },
     ])
     const { root } = newTree().playBack(JSON.parse(text))
-    expect(JSON.parse(JSON.stringify(new AmdDriver(root).look()).replaceAll(root, ''))).toEqual(capture.amd)
+    expect(JSON.parse(JSON.stringify(new AmdDriver(root).sample()).replaceAll(root, ''))).toEqual(capture.amd)
   })
 
   it.skipIf(compiler === undefined)(

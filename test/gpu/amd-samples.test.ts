@@ -20,15 +20,15 @@ const NAMES = [
   ['740F', '02', 'AMD Instinct MI210'],
 ]
 
-function gpusOf(sample: string, skip: (note: string) => never) {
+function gpusOf(sample: string, skip: (notice: string) => never) {
   if (!existsSync(join(SAMPLES, sample))) skip(`../shared/gpu-samples/${sample} is missing`)
   const tree = new AmdTree().write('usr/share/libdrm', {
     'amdgpu.ids': NAMES.map((row) => row.join(',\t')).join('\n'),
   })
   onTestFinished(() => tree.remove())
   cpSync(join(SAMPLES, sample), tree.root, { recursive: true })
-  const look = new AmdDriver(tree.root).look()
-  return look.state === 'ready' ? inventoryOf(look) : []
+  const sampled = new AmdDriver(tree.root).sample()
+  return sampled.state === 'ready' ? inventoryOf(sampled) : []
 }
 
 // The sizes are the bytes in the files, as whole MiB. 0: the capture lacks the size.

@@ -1,13 +1,13 @@
 /**
- * All facts about a device, read through FFI: a look shows what the scenario contains, and gives a reason for each
+ * All facts about a device, read through FFI: a poll shows what the scenario contains, and gives a reason for each
  * missing fact.
  */
 import { describe, expect, it } from 'vitest'
-import type { Device, DriverLook } from '../../src/gpu/index.ts'
+import type { Device, DriverSample } from '../../src/gpu/index.ts'
 import { NvmlDriver } from '../../src/gpu/nvml-driver.ts'
 import { compiler, DEVICES, FakeDriver } from './fake-nvml/fake-driver.ts'
 
-type Ready = Extract<DriverLook, { state: 'ready' }>
+type Ready = Extract<DriverSample, { state: 'ready' }>
 
 /** A driver that stays open, with a clock that the test moves, because changing facts are read once a second. */
 class Driver {
@@ -18,15 +18,15 @@ class Driver {
     this.driver = new NvmlDriver({ library, kernelFolder: '/nowhere' }, () => this.now)
   }
 
-  look(afterMs = 1000): Ready {
+  sample(afterMs = 1000): Ready {
     this.now += afterMs
-    const look = this.driver.look()
-    expect(look).toMatchObject({ state: 'ready' })
-    return look as Ready
+    const sample = this.driver.sample()
+    expect(sample).toMatchObject({ state: 'ready' })
+    return sample as Ready
   }
 
   devices(): readonly Partial<Device>[] {
-    return this.look().devices
+    return this.sample().devices
   }
 }
 
@@ -55,9 +55,9 @@ describe.skipIf(compiler === undefined)('a device of the driver', () => {
       'graphics 0 77 2048',
       'name 77 Xorg',
     ])
-    const look = new Driver(fake).look()
-    expect(look.cudaVersion).toEqual({ value: '12.4' })
-    expect(look.devices[0]).toEqual({
+    const sample = new Driver(fake).sample()
+    expect(sample.cudaVersion).toEqual({ value: '12.4' })
+    expect(sample.devices[0]).toEqual({
       index: 0,
       uuid: { value: DEVICES[0].uuid },
       name: { value: DEVICES[0].name },
@@ -122,10 +122,10 @@ describe.skipIf(compiler === undefined)('a device of the driver', () => {
   it('of an old driver reports what that driver knows, and reasons for the rest', () => {
     const fake = FakeDriver.build('OLD', 'WITHOUT_V2', 'WITHOUT_V3')
     fake.set(['set 0 clocks 8', 'set 0 temperature 50', 'process 0 4242 1024'])
-    const look = new Driver(fake).look()
+    const sample = new Driver(fake).sample()
     const unknown = { missing: 'unsupported', reason: expect.stringContaining('Function Not Found (13)') }
-    expect(look.cudaVersion).toEqual(unknown)
-    expect(look.devices[0]).toMatchObject({
+    expect(sample.cudaVersion).toEqual(unknown)
+    expect(sample.devices[0]).toMatchObject({
       temperatureC: { value: 50 },
       slowdowns: { value: ['hardware'] },
       processes: { value: [{ pid: 4242 }] },
@@ -148,14 +148,14 @@ describe.skipIf(compiler === undefined)('a device of the driver', () => {
     const fake = FakeDriver.build()
     fake.set(['set 0 tensor 25', 'fail nvmlGpmQueryDeviceSupport 3 1'])
     const driver = new Driver(fake)
-    driver.look()
-    for (let looks = 0; looks < 3; looks++)
+    driver.sample()
+    for (let polls = 0; polls < 3; polls++)
       expect(driver.devices()).toMatchObject([
         { tensorActive: { value: 0.25 } },
         { tensorActive: { missing: 'unsupported' } },
       ])
     expect(fake.callsOf('nvmlGpmQueryDeviceSupport')).toBe(2)
-    // The next look compares with the last sample, and no other one is kept.
+    // The next poll compares with the last sample, and no other one is kept.
     expect(fake.callsOf('nvmlGpmSampleAlloc') - fake.callsOf('nvmlGpmSampleFree')).toBe(1)
   })
 
@@ -179,7 +179,7 @@ describe.skipIf(compiler === undefined)('a device of the driver', () => {
   it('is read completely once a second, and its processes at each look', () => {
     const fake = FakeDriver.build()
     const driver = new Driver(fake)
-    driver.look()
+    driver.sample()
     driver.now -= 1000
     fake.set(['set 0 temperature 90', 'process 0 4242 1'])
     expect(driver.devices()[0]).toMatchObject({
@@ -225,7 +225,7 @@ describe.skipIf(compiler === undefined)('several devices', () => {
     const fake = FakeDriver.build()
     const driver = new Driver(fake)
     const [first, second] = DEVICES
-    driver.look()
+    driver.sample()
     fake.write([`device ${second.uuid} 100 1 ${second.name}`])
     expect(driver.devices()).toMatchObject([
       { uuid: { value: first.uuid }, processes: { missing: 'lost' }, memory: { missing: 'lost' } },
@@ -242,7 +242,7 @@ describe.skipIf(compiler === undefined)('several devices', () => {
     const fake = FakeDriver.build()
     fake.set(['fail nvmlDeviceGetHandleByIndex 15 1'])
     const driver = new Driver(fake)
-    for (let looks = 0; looks < 600; looks++) driver.look()
+    for (let polls = 0; polls < 600; polls++) driver.sample()
     // After 0, 5, 15, 35, 75 s, and then once a minute.
     expect(fake.callsOf('nvmlInit')).toBeLessThanOrEqual(15)
     expect(fake.callsOf('nvmlInit') - fake.callsOf('nvmlShutdown')).toBeLessThanOrEqual(1)
@@ -260,17 +260,17 @@ describe.skipIf(compiler === undefined)('ten thousand looks', () => {
       ...['process 0 4242 1', 'graphics 0 77 2', 'name 4242 blender', part(0, 'MIG-a')],
     ]
     const driver = new Driver(fake)
-    const look = (times: number): void => {
-      for (let looks = 0; looks < times; looks++) driver.look(300)
+    const sample = (times: number): void => {
+      for (let polls = 0; polls < times; polls++) driver.sample(300)
     }
     const residentMiB = (): number => process.memoryUsage().rss / 1024 ** 2
     fake.write(busy)
-    look(2000)
+    sample(2000)
     const before = residentMiB()
-    look(4000)
+    sample(4000)
     fake.write([...busy, 'fail nvmlDeviceGetComputeRunningProcesses 999 0'])
-    look(4000)
-    // The buffers of one look take 100 KiB. Leaking them would take 800 MiB.
+    sample(4000)
+    // The buffers of one poll take 100 KiB. Leaking them would take 800 MiB.
     expect(residentMiB() - before).toBeLessThan(64)
   })
 })

@@ -39,12 +39,12 @@ describe.skipIf(compiler === undefined)('a driver', () => {
     const fake = FakeDriver.build()
     const client = clientOf(fake.library)
     expect(client.isThere).toBe(true)
-    const look = await client.look()
-    expect(look).toMatchObject({
+    const sample = await client.sample()
+    expect(sample).toMatchObject({
       state: 'ready',
       devices: DEVICES.map(({ uuid }) => ({ uuid: { value: uuid } })),
     })
-    await client.look()
+    await client.sample()
     expect(probesOf(fake)).toHaveLength(1)
     expect(fake.callsOf('nvmlInit')).toBe(1)
     client.stop()
@@ -55,22 +55,22 @@ describe.skipIf(compiler === undefined)('a driver', () => {
   it('asked by many callers at once: callers share a look that begins after their question', async () => {
     const fake = FakeDriver.build()
     const client = clientOf(fake.library)
-    await client.look()
+    await client.sample()
     const before = fake.callsOf('nvmlDeviceGetCount')
-    const first = client.look()
+    const first = client.sample()
     fake.set(['process 0 4242 1'])
-    const looks = await Promise.all(Array.from({ length: 100 }, () => client.look()))
+    const polls = await Promise.all(Array.from({ length: 100 }, () => client.sample()))
     await first
     expect(fake.callsOf('nvmlDeviceGetCount') - before).toBe(2)
-    for (const look of looks)
-      expect(look).toMatchObject({ devices: [{ processes: { value: [{ pid: 4242, usedBytes: 1 }] } }, {}] })
+    for (const sample of polls)
+      expect(sample).toMatchObject({ devices: [{ processes: { value: [{ pid: 4242, usedBytes: 1 }] } }, {}] })
   })
 
   it('asked repeatedly by many callers: every question is answered', async () => {
     const fake = FakeDriver.build()
     const client = clientOf(fake.library)
     const askers = Array.from({ length: 20 }, async () => {
-      for (let asks = 0; asks < 20; asks++) expect(await client.look()).toMatchObject({ state: 'ready' })
+      for (let asks = 0; asks < 20; asks++) expect(await client.sample()).toMatchObject({ state: 'ready' })
     })
     await Promise.all(askers)
     expect(fake.callsOf('nvmlDeviceGetCount')).toBeLessThan(20 * 20)
@@ -80,45 +80,45 @@ describe.skipIf(compiler === undefined)('a driver', () => {
     const fake = FakeDriver.build()
     const client = clientOf(fake.library, 300)
     fake.set(['hang nvmlInit'])
-    expect(await client.look()).toEqual({ state: 'silent', reason: 'no answer within 300 ms' })
+    expect(await client.sample()).toEqual({ state: 'silent', reason: 'no answer within 300 ms' })
     fake.set([])
     await until(() => probesOf(fake).length === 0)
     const again = clientOf(fake.library)
-    expect(await again.look()).toMatchObject({ state: 'ready' })
+    expect(await again.sample()).toMatchObject({ state: 'ready' })
   })
 
   it('that hangs does not block this process', async () => {
     const fake = FakeDriver.build()
     const client = clientOf(fake.library)
-    await client.look()
+    await client.sample()
     fake.set(['hang nvmlDeviceGetComputeRunningProcesses'])
     let isAnswered = false
-    const look = client.look().finally(() => {
+    const sample = client.sample().finally(() => {
       isAnswered = true
     })
     for (let turn = 0; turn < 1000; turn++) await new Promise<void>((resolve) => setImmediate(resolve))
     expect(isAnswered).toBe(false)
     fake.set([])
-    expect(await look).toMatchObject({ state: 'ready' })
+    expect(await sample).toMatchObject({ state: 'ready' })
   })
 
   it('that crashes ends only its probe, and counts as silent until another probe gets an answer', async () => {
     const fake = FakeDriver.build()
     fake.set(['crash nvmlDeviceGetCount'])
     const client = clientOf(fake.library)
-    expect(await client.look()).toEqual({ state: 'silent', reason: 'the probe ended with SIGKILL' })
+    expect(await client.sample()).toEqual({ state: 'silent', reason: 'the probe ended with SIGKILL' })
     fake.set([])
-    expect(await client.look()).toMatchObject({ state: 'ready' })
+    expect(await client.sample()).toMatchObject({ state: 'ready' })
   })
 
   it('that cannot be used is not asked for a while, and no process is kept for it', async () => {
     const fake = FakeDriver.build()
     fake.set(['fail nvmlInit 18'])
     const client = clientOf(fake.library)
-    const look = { state: 'outdated', reason: 'nvmlInit: Driver/library version mismatch (18)' }
-    expect(await client.look()).toEqual(look)
+    const sample = { state: 'outdated', reason: 'nvmlInit: Driver/library version mismatch (18)' }
+    expect(await client.sample()).toEqual(sample)
     expect(client.isThere).toBe(false)
-    expect(await client.look()).toEqual(look)
+    expect(await client.sample()).toEqual(sample)
     expect(fake.callsOf('nvmlInit')).toBe(1)
     await until(() => probesOf(fake).length === 0)
   })
@@ -139,14 +139,14 @@ describe('a machine without a driver', () => {
     const client = clientOf(undefined)
     // On a machine with a driver this test does not apply.
     if (client.isThere) return
-    expect(await client.look()).toEqual({ state: 'absent', reason: 'no driver is loaded' })
+    expect(await client.sample()).toEqual({ state: 'absent', reason: 'no driver is loaded' })
   })
 
   it('with a library named that is not there: absent, and no process stays', async () => {
     const client = clientOf('/nowhere/libnvidia-ml.so.1')
-    const look = await client.look()
-    expect(look).toMatchObject({ state: 'absent', reason: expect.stringContaining('/nowhere') })
+    const sample = await client.sample()
+    expect(sample).toMatchObject({ state: 'absent', reason: expect.stringContaining('/nowhere') })
     expect(client.isThere).toBe(false)
-    expect(await client.look()).toEqual(look)
+    expect(await client.sample()).toEqual(sample)
   })
 })

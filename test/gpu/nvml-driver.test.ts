@@ -7,20 +7,20 @@ import { tmpdir, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
-import type { DriverLook } from '../../src/gpu/index.ts'
+import type { DriverSample } from '../../src/gpu/index.ts'
 import { NvmlDriver } from '../../src/gpu/nvml-driver.ts'
 import { compiler, DEVICES, FakeDriver } from './fake-nvml/fake-driver.ts'
 
-type Ready = Extract<DriverLook, { state: 'ready' }>
+type Ready = Extract<DriverSample, { state: 'ready' }>
 
-/** One look with a newly opened library. */
-function lookAt(fake: FakeDriver): DriverLook {
-  return new NvmlDriver({ library: fake.library, kernelFolder: '/nowhere' }).look()
+/** One poll with a newly opened library. */
+function inspect(fake: FakeDriver): DriverSample {
+  return new NvmlDriver({ library: fake.library, kernelFolder: '/nowhere' }).sample()
 }
 
-function ready(look: DriverLook): Ready {
-  expect(look).toMatchObject({ state: 'ready' })
-  return look as Ready
+function ready(sample: DriverSample): Ready {
+  expect(sample).toMatchObject({ state: 'ready' })
+  return sample as Ready
 }
 
 const TWO = ['process 0 4242 1073741824', 'process 0 4243 2147483648', 'process 1 4244 18446744073709551615']
@@ -39,7 +39,7 @@ describe.skipIf(compiler === undefined)('a driver library of the machine', () =>
   it('tells versions, devices, memory and compute processes', () => {
     const fake = FakeDriver.build()
     fake.set(TWO)
-    expect(lookAt(fake)).toMatchObject({
+    expect(inspect(fake)).toMatchObject({
       state: 'ready',
       driverVersion: { value: '550.54.14' },
       nvmlVersion: { value: '12.550.54.14' },
@@ -60,12 +60,12 @@ describe.skipIf(compiler === undefined)('a driver library of the machine', () =>
   ] as const)('%s lists the same processes', (_what, defects) => {
     const fake = FakeDriver.build(...defects)
     fake.set(TWO)
-    expect(ready(lookAt(fake)).devices.map(({ processes }) => processes)).toEqual(SEEN)
+    expect(ready(inspect(fake)).devices.map(({ processes }) => processes)).toEqual(SEEN)
   })
 
   it('without two functions: these facts are missing with their reason, and the others are there', () => {
     const [device] = ready(
-      lookAt(FakeDriver.build('WITHOUT_PROCESSES', 'WITHOUT_V2', 'WITHOUT_V3', 'WITHOUT_MEMORY')),
+      inspect(FakeDriver.build('WITHOUT_PROCESSES', 'WITHOUT_V2', 'WITHOUT_V3', 'WITHOUT_MEMORY')),
     ).devices
     const reason = expect.stringContaining('Function Not Found (13)')
     expect(device).toMatchObject({
@@ -78,7 +78,7 @@ describe.skipIf(compiler === undefined)('a driver library of the machine', () =>
   it('with more processes on a device than there is room for: the list is missing, not cut', () => {
     const fake = FakeDriver.build()
     fake.set(Array.from({ length: LIMITS.gpuProcessesMax + 1 }, (_, at) => `process 0 ${5000 + at} 1`))
-    const [first, second] = ready(lookAt(fake)).devices
+    const [first, second] = ready(inspect(fake)).devices
     expect(first?.processes).toMatchObject({ missing: 'failed' })
     expect(second?.processes).toEqual({ value: [] })
   })
@@ -86,7 +86,7 @@ describe.skipIf(compiler === undefined)('a driver library of the machine', () =>
   it('with as many as there is room for: all are listed', () => {
     const fake = FakeDriver.build('V3_ENTRY_BYTES=32')
     fake.set(Array.from({ length: LIMITS.gpuProcessesMax }, (_, at) => `process 0 ${5000 + at} ${at}`))
-    const processes = ready(lookAt(fake)).devices[0]?.processes
+    const processes = ready(inspect(fake)).devices[0]?.processes
     expect(processes).toEqual({
       value: Array.from({ length: LIMITS.gpuProcessesMax }, (_, at) => ({ pid: 5000 + at, usedBytes: at })),
     })
@@ -99,7 +99,7 @@ describe.skipIf(compiler === undefined)('a driver library of the machine', () =>
   ])('with a device that answers %i: the fact is %s, and the other device is whole', (code, missing) => {
     const fake = FakeDriver.build()
     fake.set([`fail nvmlDeviceGetComputeRunningProcesses ${code} 0`])
-    const [sick, healthy] = ready(lookAt(fake)).devices
+    const [sick, healthy] = ready(inspect(fake)).devices
     expect(sick).toMatchObject({ uuid: { value: DEVICES[0].uuid }, processes: { missing } })
     expect(healthy?.processes).toEqual({ value: [] })
   })
@@ -107,20 +107,20 @@ describe.skipIf(compiler === undefined)('a driver library of the machine', () =>
   it('under WSL2, where every device answers 999 to the question for processes: the list is unsupported', () => {
     const fake = FakeDriver.build()
     fake.set(['fail nvmlDeviceGetComputeRunningProcesses 999'])
-    expect(ready(lookAt(fake)).devices).toMatchObject(
+    expect(ready(inspect(fake)).devices).toMatchObject(
       DEVICES.map(({ uuid }) => ({ uuid: { value: uuid }, processes: { missing: 'unsupported' } })),
     )
     const kernelFolder = mkdtempSync(join(tmpdir(), 'populi-nvml-'))
     onTestFinished(() => rmSync(kernelFolder, { recursive: true }))
     writeFileSync(join(kernelFolder, 'version'), '')
-    const onLinux = ready(new NvmlDriver({ library: fake.library, kernelFolder }).look())
+    const onLinux = ready(new NvmlDriver({ library: fake.library, kernelFolder }).sample())
     expect(onLinux.devices).toMatchObject(DEVICES.map(() => ({ processes: { missing: 'failed' } })))
   })
 
   it('with an integrated device, which has no memory of its own: it has that of the system', () => {
     const fake = FakeDriver.build()
     fake.set(['fail nvmlDeviceGetMemoryInfo 3 0'])
-    const [integrated, other] = ready(lookAt(fake)).devices
+    const [integrated, other] = ready(inspect(fake)).devices
     expect(integrated?.memory).toEqual({
       value: { totalBytes: totalmem(), usedBytes: expect.any(Number), isSystems: true },
     })
@@ -133,10 +133,10 @@ describe.skipIf(compiler === undefined)('a driver library of the machine', () =>
     const fake = FakeDriver.build()
     fake.set(['fail nvmlDeviceGetHandleByIndex 15 1'])
     const driver = new NvmlDriver({ library: fake.library, kernelFolder: '/nowhere' })
-    const { devices } = ready(driver.look())
+    const { devices } = ready(driver.sample())
     expect(devices[1]).toMatchObject({ uuid: { missing: 'lost' }, processes: { missing: 'lost' } })
     fake.set([])
-    expect(ready(driver.look()).devices[1]).toMatchObject({ uuid: { value: DEVICES[1].uuid } })
+    expect(ready(driver.sample()).devices[1]).toMatchObject({ uuid: { value: DEVICES[1].uuid } })
     expect(fake.callsOf('nvmlInit')).toBe(2)
   })
 
@@ -144,7 +144,7 @@ describe.skipIf(compiler === undefined)('a driver library of the machine', () =>
     const fake = FakeDriver.build()
     fake.set(['fail nvmlInit 18'])
     const reason = 'nvmlInit: Driver/library version mismatch (18)'
-    expect(lookAt(fake)).toEqual({ state: 'outdated', reason })
+    expect(inspect(fake)).toEqual({ state: 'outdated', reason })
   })
 
   it('is opened once for many looks, and anew when the kernel lists another device', () => {
@@ -155,11 +155,11 @@ describe.skipIf(compiler === undefined)('a driver library of the machine', () =>
     const driver = new NvmlDriver({ library: fake.library, kernelFolder })
     const [first] = DEVICES
     fake.write([`device ${first.uuid} 100 1 ${first.name}`])
-    for (let looks = 0; looks < 3; looks++) expect(ready(driver.look()).devices).toHaveLength(1)
+    for (let polls = 0; polls < 3; polls++) expect(ready(driver.sample()).devices).toHaveLength(1)
     expect(fake.callsOf('nvmlInit')).toBe(1)
     fake.set([])
     mkdirSync(join(kernelFolder, 'gpus', '0000:02:00.0'))
-    expect(ready(driver.look()).devices).toHaveLength(2)
+    expect(ready(driver.sample()).devices).toHaveLength(2)
     expect([fake.callsOf('nvmlInit'), fake.callsOf('nvmlShutdown')]).toEqual([2, 1])
   })
 })
@@ -167,7 +167,7 @@ describe.skipIf(compiler === undefined)('a driver library of the machine', () =>
 describe('a machine without the library', () => {
   it('reports that the driver is absent', () => {
     const driver = new NvmlDriver({ library: 'libnvidia-ml-of-nobody.so.1', kernelFolder: '/nowhere' })
-    expect(driver.look()).toMatchObject({
+    expect(driver.sample()).toMatchObject({
       state: 'absent',
       reason: expect.stringContaining('libnvidia-ml-of-nobody.so.1'),
     })

@@ -19,14 +19,14 @@ function kernelVersion(): string | undefined {
 
 it('reports each device with its processes, or that there is no driver', () => {
   const driver = new NvmlDriver({ library: LIBRARY, kernelFolder: KERNEL_FOLDER })
-  const look = driver.look()
+  const sample = driver.sample()
   const kernel = kernelVersion()
-  if (kernel === undefined) return expect(look.state).not.toBe('ready')
-  if (look.state !== 'ready') return expect.unreachable(look.reason)
-  const version = 'value' in look.driverVersion ? look.driverVersion.value : 'no version'
+  if (kernel === undefined) return expect(sample.state).not.toBe('ready')
+  if (sample.state !== 'ready') return expect.unreachable(sample.reason)
+  const version = 'value' in sample.driverVersion ? sample.driverVersion.value : 'no version'
   expect(kernel).toContain(version)
-  expect(look.devices.length).toBeGreaterThan(0)
-  for (const device of look.devices) {
+  expect(sample.devices.length).toBeGreaterThan(0)
+  for (const device of sample.devices) {
     expect(device.uuid).toEqual({ value: expect.stringMatching(/^GPU-[0-9a-f-]{36}$/) })
     expect(device.pci).toEqual({
       value: {
@@ -38,9 +38,9 @@ it('reports each device with its processes, or that there is no driver', () => {
     expect(device).toMatchObject({ memory: { value: { totalBytes: expect.any(Number) } } })
   }
   const begin = performance.now()
-  const again = driver.look()
-  const lookMs = performance.now() - begin
-  // A second look must find the same devices and no new errors.
-  expect(again).toMatchObject({ state: 'ready', devices: look.devices.map(({ uuid }) => ({ uuid })) })
-  process.stdout.write(`${JSON.stringify({ lookMs, look }, undefined, 1)}\n`)
+  const again = driver.sample()
+  const pollMs = performance.now() - begin
+  // A second poll must find the same devices and no new errors.
+  expect(again).toMatchObject({ state: 'ready', devices: sample.devices.map(({ uuid }) => ({ uuid })) })
+  process.stdout.write(`${JSON.stringify({ pollMs, sample }, undefined, 1)}\n`)
 })

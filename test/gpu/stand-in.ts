@@ -5,4 +5,4 @@ import { present, silentLogger } from '../../src/base/index.ts'
 import { DriverClient } from '../../src/gpu/index.ts'
 
 const library = present(process.argv[2], 'the library')
-await new DriverClient({ library, logger: silentLogger }).look()
+await new DriverClient({ library, logger: silentLogger }).sample()

@@ -7,11 +7,11 @@ describe('the count of wrong proofs', () => {
   it('is bounded: beyond the limit the oldest count is forgotten, the newer ones stand', () => {
     const limit = new WrongProofLimit(new TestClock())
     for (let count = 0; count < LIMITS.enrolWrongProofsMax; count += 1) {
-      for (const invite of ['oldest', 'second']) limit.note(invite, 'a')
+      for (const invite of ['oldest', 'second']) limit.track(invite, 'a')
     }
     expect(limit.exceeded('oldest', 'a')).toBe(true)
     for (let count = 0; count < LIMITS.enrolWrongProofKeysMax - 1; count += 1)
-      limit.note(`other-${count}`, 'a')
+      limit.track(`other-${count}`, 'a')
     expect(limit.exceeded('oldest', 'a')).toBe(false)
     expect(limit.exceeded('second', 'a')).toBe(true)
   })

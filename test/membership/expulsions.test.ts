@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { PeerId } from '../../src/base/index.ts'
-import { type Expulsion, judgeExpulsions, OrderBook } from '../../src/membership/index.ts'
+import { type Expulsion, judgeExpulsions, OrderTable } from '../../src/membership/index.ts'
 import { NOW, order } from './order-support.ts'
 import { peer } from './support.ts'
 
@@ -87,14 +87,14 @@ describe('the book of orders', () => {
   const expulsion = (issuer: PeerId, subject: PeerId) => order({ field: 'expel', issuer, subject })
 
   it('forgets the other orders of an expelled machine, takes no new ones, and bars it', () => {
-    const book = new OrderBook()
+    const registry = new OrderTable()
     const quarantine = order({ issuer: THIEF, subject: NAS })
-    book.merge(quarantine)
-    expect(book.merge(expulsion(DESK, THIEF))).toBe('news')
-    expect(book.list()).toHaveLength(1)
-    expect(book.merge(order({ issuer: THIEF, subject: NAS, wallMs: NOW + 9 }))).toBe('outranked')
-    expect(book.standing(NAS, NOW as never).isQuarantined).toBe(false)
-    expect(book.standing(THIEF, NOW as never).isRetired).toBe(true)
+    registry.merge(quarantine)
+    expect(registry.merge(expulsion(DESK, THIEF))).toBe('new')
+    expect(registry.list()).toHaveLength(1)
+    expect(registry.merge(order({ issuer: THIEF, subject: NAS, wallMs: NOW + 9 }))).toBe('outranked')
+    expect(registry.adminState(NAS, NOW as never).isQuarantined).toBe(false)
+    expect(registry.adminState(THIEF, NOW as never).isRetired).toBe(true)
   })
 
   it('cannot lift an expulsion', () => {
@@ -102,15 +102,15 @@ describe('the book of orders', () => {
   })
 
   it('two books that compare their rows have the expulsions of all issuers', () => {
-    const [left, right] = [new OrderBook(), new OrderBook()]
+    const [left, right] = [new OrderTable(), new OrderTable()]
     left.merge(expulsion(DESK, THIEF))
     right.merge(expulsion(NAS, THIEF))
     right.merge(expulsion(THIEF, DESK))
     const rows = left.rows()
     expect([left.lacksSomeOf(right.rows()), right.lacksSomeOf(rows)]).toEqual([true, true])
-    for (const sent of left.lackedBy(right.rows())) expect(right.merge(sent)).toBe('news')
-    for (const sent of right.lackedBy(rows)) expect(left.merge(sent)).toBe('news')
+    for (const sent of left.lackedBy(right.rows())) expect(right.merge(sent)).toBe('new')
+    for (const sent of right.lackedBy(rows)) expect(left.merge(sent)).toBe('new')
     expect(left.digest()).toEqual(right.digest())
-    expect([left, right].map((book) => [...book.out])).toEqual([[THIEF], [THIEF]])
+    expect([left, right].map((registry) => [...registry.out])).toEqual([[THIEF], [THIEF]])
   })
 })

@@ -56,7 +56,7 @@ export function rosterOf(members: number): ReadonlyMap<PeerId, NodeId> {
   return roster
 }
 
-/** The incarnation after this many refutations in a life. */
+/** The incarnation after this many refutations in a generation. */
 export function at(life: number, refutations = 0): Incarnation {
   return incarnation(firstIncarnation(life) + refutations)
 }

@@ -1,7 +1,7 @@
 /**
  * Stories of one node, with everything that comes out, in `test/testdata/membership`. A line that starts with `> ` is a
  * command, what follows is what came out and at which millisecond. After a change: `npx vitest run test/membership -u`, and review the diff.
- * The mesh: self, attic, desk, loft, nas; preset `lan`. Incarnations are written life.refutations.
+ * The mesh: self, attic, desk, loft, nas; preset `lan`. Incarnations are written generation.refutations.
  *
  *     run MS, away MS                      time passes, with the core called when it is due, or without a call
  *     well NODE…                           connects them; from now on each answers every ping and refutes what it hears of (not shown)
@@ -23,7 +23,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { type Incarnation, type PeerId, present } from '../../src/base/index.ts'
-import { firstIncarnation, lifeOf } from '../../src/membership/incarnation.ts'
+import { firstIncarnation, generationOf } from '../../src/membership/incarnation.ts'
 import type { GossipMessage, MembershipEffect, StreamMessage } from '../../src/membership/index.ts'
 import {
   at,
@@ -108,7 +108,7 @@ class Story {
         const carried =
           version === undefined
             ? {}
-            : { record: signed(peerOf(first), first, { version, life: lifeOf(read(second)) }) }
+            : { record: signed(peerOf(first), first, { version, life: generationOf(read(second)) }) }
         return node.hear(
           peerOf(first),
           heartbeat({ incarnation: read(second), sequence: Number(third), ...carried }),
@@ -185,7 +185,7 @@ class Story {
   }
 
   /**
-   * Hides plain pings of members that answer, heartbeats without news, and comparisons of tables with random members.
+   * Hides plain pings of members that answer, heartbeats without updates, and comparisons of tables with random members.
    */
   private isNoise(effect: MembershipEffect): boolean {
     if (effect.type === 'publish' && effect.message.type === 'heartbeat') {
@@ -218,7 +218,7 @@ function read(text: string): Incarnation {
 }
 
 function written(incarnation: Incarnation): string {
-  const life = lifeOf(incarnation)
+  const life = generationOf(incarnation)
   return `${life}.${incarnation - firstIncarnation(life)}`
 }
 

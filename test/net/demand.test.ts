@@ -118,12 +118,12 @@ describe('an unused connection', () => {
       expect(a.network.isConnected(b.peer)).toBe(true)
     }, WAIT)
     await connected(a, b)
-    // Calls the keeper by hand, ten times as often as it takes to close an idle connection.
-    const keeper = (who === 'sender' ? a : b).network as unknown as { keeper: { look(): void } }
-    for (let look = 0; look < 40; look++) {
-      a.network.send(b.peer, 'rpc', bytes(String(look)))
-      await vi.waitFor(() => expect(b.messages.rpc).toHaveLength(look + 1), WAIT)
-      keeper.keeper.look()
+    // Calls the monitor by hand, ten times as often as it takes to close an idle connection.
+    const monitor = (who === 'sender' ? a : b).network as unknown as { monitor: { poll(): void } }
+    for (let poll = 0; poll < 40; poll++) {
+      a.network.send(b.peer, 'rpc', bytes(String(poll)))
+      await vi.waitFor(() => expect(b.messages.rpc).toHaveLength(poll + 1), WAIT)
+      monitor.monitor.poll()
     }
     expect(a.events.concat(b.events)).toHaveLength(2)
   })
@@ -147,12 +147,12 @@ describe('an unused connection', () => {
     ] as const)
       one.network.want(other.peer, 60_000)
     await connected(a, b)
-    const looks = [a, b].map(({ network }) =>
-      vi.spyOn((network as unknown as { keeper: { look(): void } }).keeper, 'look'),
+    const polls = [a, b].map(({ network }) =>
+      vi.spyOn((network as unknown as { monitor: { poll(): void } }).monitor, 'poll'),
     )
-    a.network['keeper'].stop()
-    a.network['keeper'].start()
-    await vi.waitFor(() => expect(looks[0]?.mock.calls.length).toBeGreaterThan(8), WAIT)
+    a.network['monitor'].stop()
+    a.network['monitor'].start()
+    await vi.waitFor(() => expect(polls[0]?.mock.calls.length).toBeGreaterThan(8), WAIT)
     expect(a.events.concat(b.events)).toHaveLength(2)
   })
 })
@@ -166,7 +166,7 @@ test('more than the limit that this node does not want: the longest unused goes,
     await vi.waitFor(() => expect(center.network.isConnected(other.peer)).toBe(true), WAIT)
     expect(center.network.connectedPeers().length).toBeLessThanOrEqual(Math.min(2, at + 1))
     // The earlier connections were unused for one check more.
-    ;(center.network as unknown as { keeper: { look(): void } }).keeper.look()
+    ;(center.network as unknown as { monitor: { poll(): void } }).monitor.poll()
   }
   expect(center.network.counters['linksEvicted']).toBeGreaterThanOrEqual(2)
 })

@@ -60,7 +60,7 @@ test('a nearer address is dialled at growing intervals, not while byte streams a
     const before = dials.length
     for (let passed = 0; passed < ms; passed += 1000) {
       clock.bootMs += 1000
-      paths.look()
+      paths.poll()
       await Promise.resolve()
     }
     return dials.length - before
@@ -100,7 +100,7 @@ test.each([
   paths.doubt(link)
   for (let second = 1; second <= 10; second++) {
     clock.bootMs += 1000
-    paths.look()
+    paths.poll()
     await Promise.resolve()
     if (second === 6) expect(dials).toEqual(['100.64.0.1', '100.64.0.1', '100.64.0.1'])
   }

@@ -1,4 +1,4 @@
-/** The small decisions of this room, tested without a network. */
+/** The small decisions of this module, tested without a network. */
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'

@@ -9,13 +9,13 @@ afterEach(() => vi.useRealTimers())
 it('streams write in turn while the connection has room, and continue where they stopped', async () => {
   const turns = new WriteTurns()
   const written: string[] = []
-  let room = 5
+  let space = 5
   const writer = (name: string) => ({
     get isBlocked() {
-      return room === 0
+      return space === 0
     },
     writePart(): number {
-      room -= 1
+      space -= 1
       written.push(name)
       turns.ask(this)
       return 1
@@ -24,8 +24,8 @@ it('streams write in turn while the connection has room, and continue where they
   for (const name of ['a', 'b', 'c']) turns.ask(writer(name))
   await new Promise((resolve) => setImmediate(resolve))
   expect(written.join('')).toBe('abcab')
-  room = 4
-  // Each stream hears that there is room again.
+  space = 4
+  // Each stream hears that there is space again.
   for (let count = 0; count < 3; count++) turns.goOn()
   await new Promise((resolve) => setImmediate(resolve))
   expect(written.join('')).toBe('abcabcabc')

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { LOG_FEATURES } from '../../src/authority/index.ts'
 import { nodeId, present, silentLogger, unixMs } from '../../src/base/index.ts'
-import { figuresOfTask } from '../../src/features/rollout/node/figures.ts'
+import { statisticsOfTask } from '../../src/features/rollout/node/statistics.ts'
 import { createKeepAwake } from '../../src/node/compose.ts'
 import { cancelAndWait } from '../../src/node/submitter/cancelling.ts'
 import { stateText } from '../../src/node/submitter/explaining.ts'
@@ -229,7 +229,7 @@ describe('5 voters, three off', () => {
     const record = await scene.finish(task)
     expect(record).toMatchObject({ state: 'completed', starts: 1, reason: 'bound_without_lease' })
     expect(await printed(task)).toBe(numbered(10))
-    expect(figuresOfTask(record, A).owner).toBeUndefined()
+    expect(statisticsOfTask(record, A).owner).toBeUndefined()
   })
 
   it('the retries of a task are told apart without leases', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { LimitObstacle } from '../../src/base/index.ts'
+import type { LimitBlocker } from '../../src/base/index.ts'
 import { checkLimits } from '../../src/node/submitter/task-work.ts'
 import { Scene } from '../features/schedules/scene.ts'
 import { TaskScene } from './support/task-scene.ts'
@@ -8,9 +8,9 @@ import type { VirtualMesh } from './support/virtual-mesh.ts'
 const demand = { resources: { max_memory_mib: 64 } }
 
 /** Machines that are not restarted in this way report nothing, like those of version 0.1. */
-async function restart(mesh: VirtualMesh, name: string, obstacles: readonly LimitObstacle[]): Promise<void> {
+async function restart(mesh: VirtualMesh, name: string, blockers: readonly LimitBlocker[]): Promise<void> {
   mesh.kill(name)
-  mesh.facts.set(name, { limit_obstacles: obstacles })
+  mesh.facts.set(name, { limit_obstacles: blockers })
   await mesh.boot(name)
   await mesh.time.run(4000)
 }

@@ -86,7 +86,7 @@ describe('4 machines, and the one with a vote is stolen', () => {
     expect(rest.every((name) => isOutAt(name, stolen))).toBe(true)
     await mesh.time.until('its task has ended', () => mesh.get(worker).node.worker.running === 0)
     expect(mesh.time.now() - began).toBeLessThan(2000)
-    expect(mesh.get(desk).node.orders.standing(peerOf(other)).isQuarantined).toBe(false)
+    expect(mesh.get(desk).node.orders.adminState(peerOf(other)).isQuarantined).toBe(false)
 
     await mesh.time.until('it has no vote', () => {
       const voters = votersNow()
@@ -178,7 +178,7 @@ describe('4 machines, and the one with a vote is stolen', () => {
     expect(await done(client.execute(admit, 5000)).catch(toCodedError)).toMatchObject({
       code: 'enrol.invite_used',
     })
-    expect(mesh.get('a').book.isKnown(peerOf('ghost'))).toBe(false)
+    expect(mesh.get('a').registry.isKnown(peerOf('ghost'))).toBe(false)
   })
 
   it('a machine that only the stolen one has told of is known to nobody else, and is dropped', async () => {
@@ -193,11 +193,12 @@ describe('4 machines, and the one with a vote is stolen', () => {
       )
     await done(tell)
     await mesh.time.run(1000)
-    const knowing = () => ['a', 'b', 'c'].filter((name) => mesh.get(name).book.isAdmitted(peerOf('ghost')))
+    const knowing = () =>
+      ['a', 'b', 'c'].filter((name) => mesh.get(name).registry.isAdmitted(peerOf('ghost')))
     expect(knowing()).toEqual(['b'])
     await expel('a', 'd')
     expect(knowing()).toEqual([])
-    expect(mesh.get('b').book.isAdmitted(peerOf('c'))).toBe(true)
+    expect(mesh.get('b').registry.isAdmitted(peerOf('c'))).toBe(true)
   })
 })
 
@@ -209,9 +210,9 @@ describe('a machine that only the stolen one has told of', () => {
     'stays when it expels the stolen one %s, until a better known machine does that too',
     async (_, issuer) => {
       await start(['a', 'b', 'c', 'd'], 3)
-      const { book } = mesh.get('b')
-      book.add([entryOf('new'), entryOf('ghost')], peerOf('d'))
-      book.add([entryOf('newer')], peerOf('new'))
+      const { registry } = mesh.get('b')
+      registry.add([entryOf('new'), entryOf('ghost')], peerOf('d'))
+      registry.add([entryOf('newer')], peerOf('new'))
       const statement = encodeStatement({
         ...{ version: 1, scopeId: 'scope', issuer: peerOf(issuer), subject: peerOf('d') },
         ...{ wallMs: mesh.time.wall(), counter: 0, field: 'expel', on: true },
@@ -222,7 +223,8 @@ describe('a machine that only the stolen one has told of', () => {
           .get('c')
           .node.rpc.request(peerOf('b'), raw('orders.tell'), encode({ orders, fresh: true }), 1000),
       )
-      const admitted = () => ['d', 'new', 'newer', 'ghost'].filter((name) => book.isAdmitted(peerOf(name)))
+      const admitted = () =>
+        ['d', 'new', 'newer', 'ghost'].filter((name) => registry.isAdmitted(peerOf(name)))
       expect(admitted()).toEqual(['new', 'newer'])
       await expel('a', 'd')
       expect(admitted()).toEqual([])
@@ -244,10 +246,10 @@ describe('a machine that only the stolen one has told of', () => {
     await mesh.time.until('b believes it', () => isOutAt('b', 'a'))
     await expel('b', 'd')
     await mesh.time.until('a is back', () => mesh.get('b').transport.isConnected(peerOf('a')))
-    expect(mesh.get('b').node.orders.standing(peerOf('a')).isRetired).toBe(false)
+    expect(mesh.get('b').node.orders.adminState(peerOf('a')).isRetired).toBe(false)
     mesh.kill('b')
     await mesh.boot('b')
-    expect(mesh.get('b').node.orders.standing(peerOf('a')).isRetired).toBe(false)
+    expect(mesh.get('b').node.orders.adminState(peerOf('a')).isRetired).toBe(false)
   })
 })
 
@@ -297,19 +299,19 @@ describe('a machine that leaves', () => {
     await start(['a', 'b'], 1)
     mesh.link('a', 'b', false)
     expect(await expel('a', 'a').catch(toCodedError)).toMatchObject({ code: 'leave.vote_needed' })
-    expect(mesh.get('a').node.orders.standing(peerOf('a')).isRetired).toBe(false)
+    expect(mesh.get('a').node.orders.adminState(peerOf('a')).isRetired).toBe(false)
     const forced = expellingAt(mesh, 'a').expel({ nodes: ['a'], force: true })
     expect(await done(forced)).toMatchObject({ expelled: ['a'], votes: 'stopped' })
   })
 
   it('is still believed about the machines that it has told of, until another one expels it', async () => {
     await start(['a', 'b', 'c', 'd'], 3)
-    const { book } = mesh.get('b')
-    book.add([entryOf('late')], peerOf('d'))
+    const { registry } = mesh.get('b')
+    registry.add([entryOf('late')], peerOf('d'))
     await expel('d', 'd')
-    expect([book.isAdmitted(peerOf('d')), book.isAdmitted(peerOf('late'))]).toEqual([false, true])
+    expect([registry.isAdmitted(peerOf('d')), registry.isAdmitted(peerOf('late'))]).toEqual([false, true])
     await expel('a', 'd')
-    expect(book.isAdmitted(peerOf('late'))).toBe(false)
+    expect(registry.isAdmitted(peerOf('late'))).toBe(false)
   })
 
   it('must not bring back a machine that only it has expelled', async () => {

@@ -1,7 +1,7 @@
 /** Ctrl-C in `populi run`, in virtual time. Leases last 3 s, which is much less than the commands need to save. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LIMITS, present } from '../../src/base/index.ts'
-import { cancelsOf } from '../../src/features/rollout/node/figures.ts'
+import { cancelsOf } from '../../src/features/rollout/node/statistics.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
 import { GroupScene } from './support/group-scene.ts'
 import { type Options, printed, TaskScene } from './support/task-scene.ts'

@@ -107,9 +107,9 @@ test('a running node follows when its owner allows a network, or takes that back
   const { config, listening, open, door } = machine([], '192.168.1.5', [LAN, on('wg0', '10.8.0.3')])
   await listening.add(door, { host: '192.168.1.5' })
   config.peerOn = ['192.168.1.5', 'wg0']
-  await listening.lookNow()
+  await listening.pollNow()
   expect([...open]).toEqual(['192.168.1.5', '10.8.0.3'])
   config.peerOn = ['wg0']
-  await listening.lookNow()
+  await listening.pollNow()
   expect([...open]).toEqual(['10.8.0.3'])
 })

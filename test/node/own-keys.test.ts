@@ -102,5 +102,5 @@ it('4 machines: when the time of a voter is over, it is disconnected everywhere,
     120_000,
   )
   expect([time.wall() >= end, ...isConnected()]).toEqual([true, false, false, false])
-  expect(others.map(({ book }) => book.list().length)).toEqual([3, 3, 3])
+  expect(others.map(({ registry }) => registry.list().length)).toEqual([3, 3, 3])
 })

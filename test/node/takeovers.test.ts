@@ -213,14 +213,14 @@ describe('a machine that was away during the takeover', () => {
     const hasLeader = () => ['a', 'b', 'c'].some((name) => mesh.get(name).node.authority.governs)
     expect([hasLeader(), mesh.get('d').node.authority.governs]).toEqual([true, true])
     // A machine that had followed the thief tells them of his term.
-    const news = {
+    const updates = {
       type: 'heartbeat-response',
       from: peerOf('e'),
       term: mesh.get('d').node.core.status.term,
       round: 0,
     }
     for (const name of ['a', 'b', 'c'])
-      mesh.get(name).node.core.step({ ...news, to: peerOf(name) } as RaftMessage)
+      mesh.get(name).node.core.step({ ...updates, to: peerOf(name) } as RaftMessage)
     await mesh.time.run(10_000)
     expect(hasLeader()).toBe(false)
     expect(await expel(mesh, 'a', 'd')).toMatchObject({ votes: 'enough' })

@@ -5,13 +5,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { proposedInterfaces } from '../../src/cli/setup/proposed-interfaces.ts'
-import { deniedFolderNotes } from '../../src/features/doctor/cli/owner-advice.ts'
+import { deniedFolderNotices } from '../../src/features/doctor/cli/owner-advice.ts'
 import { findDeniedFolders } from '../../src/features/doctor/node/protected-folders.ts'
 import { ownInterfaces } from '../../src/net/interfaces/index.ts'
 import { refuseToShadow } from '../../src/os/index.ts'
 import { availableIn } from '../../src/os/macos/memory.ts'
 import { macPower } from '../../src/os/macos/power.ts'
-import { DiskRoom } from '../../src/store/disk-room.ts'
+import { DiskBudget } from '../../src/store/disk-budget.ts'
 import { openLevelEngine } from '../../src/store/level-engine.ts'
 
 function asMac(): void {
@@ -51,7 +51,7 @@ test('Wi-Fi and Tailscale are proposed, and the bridge of virtual machines is no
 test('a batch of the database is done only when Node.js has synced, which empties the cache of the drive', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'populi-macos-'))
   onTestFinished(() => rm(folder, { recursive: true, force: true }))
-  const engine = await openLevelEngine(join(folder, 'db'), true, DiskRoom.of(folder))
+  const engine = await openLevelEngine(join(folder, 'db'), true, DiskBudget.of(folder))
   onTestFinished(() => engine.close().catch(() => undefined))
   const handle = await open(folder)
   await handle.close()
@@ -81,7 +81,7 @@ test('the folders that macOS keeps from the node are named, with the program tha
     })
   })
   const machine = { dataDir: '/d', isDiskFull: false, deniedFolders }
-  const [note] = deniedFolderNotes('mac', machine as never)
-  expect(note).toContain('out of Documents and iCloud Drive')
-  expect(note).toContain(`add ${process.execPath} under`)
+  const [notice] = deniedFolderNotices('mac', machine as never)
+  expect(notice).toContain('out of Documents and iCloud Drive')
+  expect(notice).toContain(`add ${process.execPath} under`)
 })

@@ -3,9 +3,9 @@
  * suspend only writes down which locks were held.
  */
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest'
-import { Lab, obstacle } from './support/lab.ts'
+import { blocker, Lab } from './support/lab.ts'
 
-const reason = obstacle()
+const reason = blocker()
 /** The first run on a machine downloads Debian. */
 const DOWNLOAD_MS = 1_800_000
 const POLL = { interval: 500 }

@@ -4,9 +4,9 @@
 
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest'
 import { NIGHTLY } from '../nightly.ts'
-import { Lab, obstacle } from './support/lab.ts'
+import { blocker, Lab } from './support/lab.ts'
 
-const reason = process.env['CI'] === 'true' ? undefined : obstacle()
+const reason = process.env['CI'] === 'true' ? undefined : blocker()
 /** The first run on a machine downloads Debian. */
 const DOWNLOAD_MS = 1_800_000
 const INSTALL = '/srv/release/install.sh'

@@ -2,13 +2,13 @@
 import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, inject, onTestFinished, test } from 'vitest'
-import { EngineLab, labObstacle } from '../../bootstrap/containers/engine-lab.ts'
+import { EngineLab, labBlocker } from '../../bootstrap/containers/engine-lab.ts'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { untilAllSee, untilConnected } from '../e2e/support/conditions.ts'
 import { ROOT } from './support/build.ts'
 import { systemArchive } from './support/lab.ts'
 
-test.skipIf(labObstacle() !== undefined)(
+test.skipIf(labBlocker() !== undefined)(
   '2 real nodes: a container joins, runs a task with files, and is the same machine after a restart and after it was replaced',
   async () => {
     const lab = await EngineLab.open()

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest'
 import manifest from '../../package.json' with { type: 'json' }
 import { copySources, NPM_10 } from './support/build.ts'
-import { obstacle, unpackSystem } from './support/lab.ts'
+import { blocker, unpackSystem } from './support/lab.ts'
 
 const run = promisify(execFile)
 
@@ -14,7 +14,7 @@ const run = promisify(execFile)
 const ENTER = `mount --bind "$0" "$0" && cd "$0" && mount -t proc proc proc && mount --rbind /dev dev && mount --rbind /sys sys &&
   pivot_root . mnt && umount --lazy /mnt && exec setpriv --reuid=newcomer --regid=newcomer --init-groups --reset-env "$@"`
 
-describe.skipIf(obstacle() !== undefined)(
+describe.skipIf(blocker() !== undefined)(
   'a plain user on a bare Debian, with Node.js 20, npm 10 and the sources of a zip file',
   { timeout: 1_800_000 },
   () => {

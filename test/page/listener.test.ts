@@ -104,11 +104,11 @@ test('a foreign name or page is refused with every method, even with a key', asy
 test('a tunnel may change the port, and a proxy is accepted once it was named', async () => {
   const { url, link, dashboard } = await served()
   const { key } = await signIn(link)
-  const look = (host: string, origin: string) => call(url, 'look', key, {}, { host, origin })
-  expect(await look('localhost:8000', 'http://localhost:8000')).toHaveProperty('view')
-  expect(await look('desk.test', 'https://desk.test')).toMatchObject({ code: 'page.foreign_name' })
+  const state = (host: string, origin: string) => call(url, 'look', key, {}, { host, origin })
+  expect(await state('localhost:8000', 'http://localhost:8000')).toHaveProperty('view')
+  expect(await state('desk.test', 'https://desk.test')).toMatchObject({ code: 'page.foreign_name' })
   await dashboard.link({ via: 'https://desk.test/populi/' })
-  expect(await look('desk.test', 'https://desk.test')).toHaveProperty('view')
+  expect(await state('desk.test', 'https://desk.test')).toHaveProperty('view')
 })
 
 test('cookies of other programs do no harm, and a wrong body gets an error', async () => {

@@ -58,7 +58,7 @@ describe('the GPUs of one machine', () => {
 
   it('a task waits only for the driver of its own kind', () => {
     const attic = candidate('attic', {
-      machine: { ...PLAIN, gpus: [amd('a')], gpuTrouble: 'gpu_driver_updated' },
+      machine: { ...PLAIN, gpus: [amd('a')], gpuProblem: 'gpu_driver_updated' },
     })
     const reasonOf = (resources: Resources) => place(needing(resources), [HERE, attic], OPEN).reason
     expect(reasonOf({ gpus: 1 })).toBe('gpu_driver_updated')

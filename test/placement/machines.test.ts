@@ -39,7 +39,7 @@ describe('what a machine lacks stands against it', () => {
   })
 
   test('a driver that cannot be asked stands against it alone, and a task waits for it', () => {
-    const attic = candidate('attic', { machine: { ...PLAIN, gpus: [], gpuTrouble: 'gpu_driver_updated' } })
+    const attic = candidate('attic', { machine: { ...PLAIN, gpus: [], gpuProblem: 'gpu_driver_updated' } })
     const wanted = needing({ gpus: 2, min_vram_mib: 20_000, min_driver: '550' })
     expect(against(attic, wanted)).toEqual(['gpu_driver_updated'])
     expect(canPass('gpu_driver_updated')).toBe(true)

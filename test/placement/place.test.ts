@@ -39,14 +39,14 @@ describe('where a task runs', () => {
 
   test('a node without enough room for the files is not chosen, and one that says nothing of its room is', () => {
     const work = { ...task(), hasFiles: true, filesBytes: 9_700_000_000 }
-    const full = candidate('attic', { filesRoomBytes: 6_000_000_000 })
+    const full = candidate('attic', { filesFreeBytes: 6_000_000_000 })
     expect(place(work, [HERE, full, DESK], OPEN)).toMatchObject({ nodeId: 'desk' })
     const { verdicts } = place(work, [HERE, full], OPEN)
     expect(verdicts[0]).toMatchObject({
       reasons: ['room_missing'],
       conditions: ['the task brings 9.7 GB of files, but attic has room for 6.0 GB'],
     })
-    expect(place(work, [{ ...full, filesRoomBytes: work.filesBytes }, HERE], OPEN)).toMatchObject({
+    expect(place(work, [{ ...full, filesFreeBytes: work.filesBytes }, HERE], OPEN)).toMatchObject({
       nodeId: 'attic',
     })
   })

@@ -66,7 +66,7 @@ const fieldsOf = (self: boolean) =>
     runningTasks: fc.constantFrom(0, 0, 1, 2, 64),
     commandBytesMax: fc.constantFrom(1_048_576, 1_048_576, 250_000),
     hasTerminals: fc.boolean(),
-    filesRoomBytes: fc.constantFrom(undefined, undefined, 50, 100),
+    filesFreeBytes: fc.constantFrom(undefined, undefined, 50, 100),
     isOutdated: fc.constantFrom(false, false, true),
     isSubmitter: fc.constantFrom(false, false, true),
     functions: fc.subarray(['add', 'resize']),

@@ -41,7 +41,7 @@ export function candidate(name: string, fields: Partial<Candidate> = {}): Candid
     commandBytesMax: 1_048_576,
     hasTerminals: true,
     takesFiles: true,
-    filesRoomBytes: undefined,
+    filesFreeBytes: undefined,
     isOutdated: false,
     isSubmitter: false,
     functions: [],

@@ -4,7 +4,7 @@ import { candidate, gpu, HERE, OPEN, PLAIN, peer, task } from './support.ts'
 
 const machine = { ...PLAIN, gpus: [gpu('one')] }
 const sleeper = (name: string, state: Sleep['state'] = 'asleep', more: Partial<Candidate> = {}): Candidate =>
-  candidate(name, { status: 'dead', connected: false, sleep: { state, note: '' }, machine, ...more })
+  candidate(name, { status: 'dead', connected: false, sleep: { state, notice: '' }, machine, ...more })
 
 it.each<[string, number, readonly Candidate[], readonly string[]]>([
   ['two tasks wake two machines', 2, [sleeper('attic'), sleeper('desk')], ['attic', 'desk']],

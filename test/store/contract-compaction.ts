@@ -4,7 +4,7 @@ import { InvariantError, logIndex, term } from '../../src/base/index.ts'
 import type { NodeStores } from '../../src/store/index.ts'
 import { bytes, contents, entry, hardState, NO_BASE } from './samples.ts'
 
-/** The store under test, and the two ways to end its life and open it again. */
+/** The store under test, and the two ways to end its lifetime and open it again. */
 export interface Subject {
   readonly stores: () => NodeStores
   readonly reopen: () => Promise<void>

@@ -8,7 +8,7 @@ import { bytes, contents, entry, hardState, NO_BASE, step } from './samples.ts'
 /** A place for one store. It outlives the handles on it. */
 export interface StorePlace {
   open(): Promise<NodeStores>
-  /** Ends the life of the handle like a crash: nothing is flushed or closed. */
+  /** Ends the lifetime of the handle like a crash: nothing is flushed or closed. */
   crash(stores: NodeStores): Promise<void>
   remove(): Promise<void>
 }

@@ -8,7 +8,7 @@ export function temporaryFolder(): Promise<string> {
   return mkdtemp(join(tmpdir(), 'populi-store-'))
 }
 
-/** A LevelDB in a temporary folder. After its crash, the next life finds the files as they were at that moment. */
+/** A LevelDB in a temporary folder. After its crash, the next incarnation finds the files as they were at that moment. */
 export async function levelPlace(): Promise<StorePlace> {
   const root = await temporaryFolder()
   let life = 1
@@ -39,7 +39,7 @@ async function copyAtOneMoment(from: string, to: string): Promise<void> {
   }
 }
 
-/** Names, sizes and times of all files; `undefined` when a file vanished during the look. */
+/** Names, sizes and times of all files; `undefined` when a file vanished during the scan. */
 async function stateOf(root: string): Promise<string | undefined> {
   try {
     const names = await readdir(root, { recursive: true })

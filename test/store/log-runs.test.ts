@@ -38,7 +38,7 @@ const told = ({ base, entries }: { readonly base: LogBase; readonly entries: rea
     .map((one) => `${one.index}:${one.term}:${'data' in one ? one.data.length : ''}`)
     .join(' ')
 
-class Life {
+class Incarnation {
   base: LogBase = NO_BASE
   entries: Entry[] = []
   private readonly random: Random
@@ -116,7 +116,7 @@ class Life {
 }
 
 test(`${LIVES} random lives of a log, with crashes`, async () => {
-  for (let seed = 1; seed <= LIVES; seed += 1) await new Life(seed).run()
+  for (let seed = 1; seed <= LIVES; seed += 1) await new Incarnation(seed).run()
 })
 
 /** The log as versions without runs wrote it: one record for each entry. */

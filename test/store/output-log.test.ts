@@ -185,14 +185,14 @@ test('a log without output has no file; a removed log has none either, and can b
 
 test('a full disk costs the output that arrives meanwhile; later the log continues after the gap', async () => {
   const disk = new MemoryDisk()
-  const troubles: unknown[] = []
+  const problems: unknown[] = []
   const files = disk.outputs.worker.open()
-  const logs = await SegmentedLogs.open({ files, onTrouble: (error) => troubles.push(error) })
+  const logs = await SegmentedLogs.open({ files, onProblem: (error) => problems.push(error) })
   const log = await logs.open('a')
   expect(await log.append('stdout', Buffer.from('before '))).toBe(true)
   disk.setWrites('full')
   for (const length of [5, 6]) expect(await log.append('stdout', bytes(length))).toBe(false)
-  expect(troubles).toMatchObject([{ code: 'store.write_failed' }])
+  expect(problems).toMatchObject([{ code: 'store.write_failed' }])
   expect([log.end, await allOf(log)]).toEqual([18, 'before '])
   disk.setWrites('sound')
   await log.append('stdout', Buffer.from('after'))

@@ -44,7 +44,7 @@ function entryKeyText(index: number): string {
   return key.toString('latin1')
 }
 
-/** A disk after each batch of a node's life. The first one is the newly created store. */
+/** A disk after each batch of a node's lifetime. The first one is the newly created store. */
 async function history(steps: number): Promise<Records[]> {
   const disk = new MemoryDisk()
   const stores = await openMemoryStores(disk)

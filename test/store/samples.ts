@@ -30,7 +30,7 @@ export async function contents(stores: NodeStores): Promise<unknown> {
   }
 }
 
-/** Step `index` of a node's life: an entry, its effect, a task's progress, and sometimes a new incarnation. */
+/** Step `index` of a node's lifetime: an entry, its effect, a task's progress, and sometimes a new incarnation. */
 export async function step(stores: NodeStores, index: number): Promise<void> {
   const padding = '.'.repeat(index % 40)
   await stores.log.append({

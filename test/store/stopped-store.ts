@@ -16,9 +16,9 @@ export const EXISTING = { create: false }
 export const databaseIn = (root: string): string => join(root, 'db')
 
 /**
- * Runs several lives to get several tables, because each opening writes the log file of the previous life into one. The
+ * Runs several incarnations to get several tables, because each opening writes the log file of the previous incarnation into one. The
  * log is compacted on the way.
- * @param work runs in the last life before it ends.
+ * @param work runs in the last incarnation before it ends.
  */
 export async function makeStopped(root: string, work?: (stores: NodeStores) => Promise<void>): Promise<void> {
   await mkdir(root, { recursive: true })
@@ -77,7 +77,7 @@ export async function reading(root: string): Promise<string | CodedError> {
   }
 }
 
-/** The write-ahead log of the last life. */
+/** The write-ahead log of the last incarnation. */
 export function newestLogOf(files: Files): string {
   return present(
     [...files.keys()].filter((name) => name.endsWith('.log')).at(-1),

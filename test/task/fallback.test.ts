@@ -329,7 +329,7 @@ describe('a task that the mesh ends each time for the same reason', () => {
 })
 
 describe('the output of a task', () => {
-  const notes = (effects: readonly SubmitterEffect[]): readonly string[] =>
+  const notices = (effects: readonly SubmitterEffect[]): readonly string[] =>
     effects.flatMap((effect) =>
       effect.type === 'output' && effect.stream === 'stderr' ? [new TextDecoder().decode(effect.chunk)] : [],
     )
@@ -337,7 +337,7 @@ describe('the output of a task', () => {
   it('says that the task begins again, and why, before the first byte of the new attempt', () => {
     const script = lostTask()
     script.do(granted(L2))
-    expect(notes(script.say(HOME, started(L2)))).toEqual([
+    expect(notices(script.say(HOME, started(L2)))).toEqual([
       '\n[populi: the task begins again on home: worker was lost]\n',
     ])
     expect(script.say(HOME, output(L2, 0, 1, 2))).toMatchObject([{ chunk: new Uint8Array([1, 2]) }])
@@ -352,7 +352,7 @@ describe('the output of a task', () => {
     script.do(granted(L1))
     script.say(WORKER, refusal(L1, 'worker_refuses_remote'))
     script.do(granted(L2))
-    expect(notes(script.say(HOME, started(L2)))).toEqual([
+    expect(notices(script.say(HOME, started(L2)))).toEqual([
       '\n[populi: the task runs on home, not on worker: worker refused: worker_refuses_remote]\n',
     ])
   })
@@ -361,9 +361,9 @@ describe('the output of a task', () => {
     const script = new SubmitterScript()
     script.place()
     script.do(granted(L1))
-    expect(notes(script.say(WORKER, started(L1)))).toEqual([])
+    expect(notices(script.say(WORKER, started(L1)))).toEqual([])
     script.do(lost)
-    expect(notes(script.say(WORKER, started(L1)))).toEqual([])
+    expect(notices(script.say(WORKER, started(L1)))).toEqual([])
   })
 })
 

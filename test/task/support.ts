@@ -33,7 +33,7 @@ export const endedBy = (cause: Outcome['cause']): Outcome => ({
 })
 
 export const TTL_MS = 3000
-/** After this span from the last answer, the worker of an attached task is quiet: `T·(1+ρ)`. */
+/** After this span from the last answer, the worker of an attached task is terminated: `T·(1+ρ)`. */
 export const SPAN_MS = TTL_MS * 1.01
 
 /** The authority's answer to a request for a lease. The worker's span under this lease counts from 0 of its clock. */
@@ -108,7 +108,7 @@ export class SubmitterScript {
 }
 
 /**
- * Restarts the submitter with the record of the journal. Unwritten changes and values that belong to one life of the
+ * Restarts the submitter with the record of the journal. Unwritten changes and values that belong to one incarnation of the
  * node are lost.
  */
 export function restarted(script: SubmitterScript, outputEnd = 0): SubmitterScript {

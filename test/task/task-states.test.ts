@@ -119,16 +119,16 @@ function submitterWalk(seed: number): readonly string[] {
     deadlineUnixMs: draw.chance(0.2) ? unixMs(4000) : undefined,
   })
   const states: string[] = []
-  const note = (event: SubmitterEvent): void => {
+  const notice = (event: SubmitterEvent): void => {
     const { finalResults } = script.task.record
     for (const effect of script.do(event)) if (effect.type === 'changed') states.push(effect.change.state)
     expect(script.task.record.finalResults).toBeGreaterThanOrEqual(finalResults)
     expect(script.task.record.finalResults).toBeLessThanOrEqual(1)
   }
-  note({ type: 'submitted' })
+  notice({ type: 'submitted' })
   for (let step = 0; step < STEPS; step++) {
     if (draw.chance(0.1)) script.now += 1000
-    note(submitterEvent(draw, script))
+    notice(submitterEvent(draw, script))
   }
   return changesOf(states)
 }

@@ -27,14 +27,14 @@ describe('the rule about exports finds', () => {
   })
 
   test('a name of a room that only the room itself or nobody takes from its index', () => {
-    const room = {
+    const module = {
       'src/raft/index.ts': "export { a, b } from './x.ts'\nexport * from './y.ts'",
       'src/raft/x.ts': 'export const a = 1\nexport const b = 1',
       'src/raft/y.ts': 'export const c = 1',
       'src/raft/z.ts': "import { a } from './index.ts'",
     }
     const others = { 'src/store/x.ts': "import { b } from '../raft/index.ts'" }
-    expect(dead({ ...room, ...others })).toEqual([
+    expect(dead({ ...module, ...others })).toEqual([
       'src/raft/index.ts: nobody outside of its room imports a',
       'src/raft/index.ts: nobody outside of its room imports c',
     ])

@@ -1,9 +1,9 @@
 /**
- * Nothing is dead: what a file of `src` exports is imported by another file, what a room exports by a file outside of it, and every
+ * Nothing is dead: what a file of `src` exports is imported by another file, what a module exports by a file outside of it, and every
  * file is reached from a program that is started.
  */
 import { exportsOf, importsOf, resolve } from './imports.ts'
-import { roomOf } from './layering.ts'
+import { moduleOf } from './layering.ts'
 import type { Finding, TextFile } from './repository.ts'
 
 /** Started by a person or a browser, or imported by an embedding program, not by our code. */
@@ -22,10 +22,12 @@ export function checkDeadExports(files: readonly TextFile[]): Finding[] {
     })),
   )
   return files.filter(isOurs).flatMap((file) => {
-    const isFace = isRoomIndex(file.path)
+    const isFace = isModuleIndex(file.path)
     const taken = new Set(
       uses
-        .filter(({ from, target }) => target === file.path && !(isFace && roomOf(from) === roomOf(file.path)))
+        .filter(
+          ({ from, target }) => target === file.path && !(isFace && moduleOf(from) === moduleOf(file.path)),
+        )
         .flatMap(({ names }) => names),
     )
     if (taken.has('*')) return []
@@ -51,7 +53,7 @@ export function checkUnreachable(files: readonly TextFile[]): Finding[] {
       waiting.push(resolve(path, quoted ?? `${started}.ts`) ?? '')
   }
   return files
-    .filter((file) => isOurs(file) && !isRoomIndex(file.path) && !reached.has(file.path))
+    .filter((file) => isOurs(file) && !isModuleIndex(file.path) && !reached.has(file.path))
     .map(({ path }) => `${path}: no program that is started leads to this file`)
 }
 
@@ -59,4 +61,4 @@ export function checkUnreachable(files: readonly TextFile[]): Finding[] {
 const isOurs = ({ path }: TextFile): boolean =>
   path.startsWith('src/') && /\.tsx?$/.test(path) && !path.endsWith('.d.ts') && !ENTRIES.includes(path)
 
-const isRoomIndex = (path: string): boolean => /^src\/[^/]+\/index\.ts$/.test(path)
+const isModuleIndex = (path: string): boolean => /^src\/[^/]+\/index\.ts$/.test(path)

@@ -6,7 +6,7 @@
 import { type Import, importsOf, resolve } from './imports.ts'
 import type { Finding, TextFile } from './repository.ts'
 
-/** Rooms by layer: a room may import rooms of the layers before its own. */
+/** Modules by layer: a module may import modules of the layers before its own. */
 const LAYERS = [
   ['base'],
   ['raft', 'membership', 'authority', 'task', 'placement', 'words', 'contract'],
@@ -61,11 +61,11 @@ const OUTSIDE: Readonly<Record<string, readonly string[]>> = {
 }
 
 /**
- * Packages that a pure room may import. The linter sees to the rest of its purity: `biome.json` names the globals that it may not use, and
+ * Packages that a pure module may import. The linter sees to the rest of its purity: `biome.json` names the globals that it may not use, and
  * `pure-core.grit` finds promises.
  */
 const PURE_PACKAGES = ['zod']
-const PURE_ROOMS: readonly string[] = [
+const PURE_MODULES: readonly string[] = [
   'base',
   'raft',
   'membership',
@@ -75,7 +75,7 @@ const PURE_ROOMS: readonly string[] = [
   'words',
 ]
 const isPure = (path: string): boolean =>
-  PURE_ROOMS.includes(roomOf(path) ?? '') || /^src\/features\/\w+\/core\//.test(path)
+  PURE_MODULES.includes(moduleOf(path) ?? '') || /^src\/features\/\w+\/core\//.test(path)
 /** Where time enters, and where bytes become values. */
 const IMPURE_PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'src/base/clock.ts': ['node:os'],
@@ -89,14 +89,14 @@ const IMPURE_PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'src/words/confirmation.ts': ['@noble/hashes/hkdf.js', '@noble/hashes/hmac.js', '@noble/hashes/sha2.js'],
 }
 
-/** The room of a file in `src`: the first folder; undefined for `src/index.ts` and for files outside of `src`. */
-export function roomOf(path: string): string | undefined {
+/** The module of a file in `src`: the first folder; undefined for `src/index.ts` and for files outside of `src`. */
+export function moduleOf(path: string): string | undefined {
   return /^src\/([^/]+)\//.exec(path)?.[1]
 }
 
 export function checkLayering(files: readonly TextFile[]): Finding[] {
   return files.flatMap((file) => [
-    ...unknownRoom(file),
+    ...unknownModule(file),
     ...builtinsTaken(file),
     ...importsOf(file).flatMap((one) => {
       const defect = importDefect(file.path, one)
@@ -105,13 +105,13 @@ export function checkLayering(files: readonly TextFile[]): Finding[] {
   ])
 }
 
-function unknownRoom(file: TextFile): Finding[] {
-  const room = roomOf(file.path)
-  if (room === undefined || layerOf(room) >= 0) return []
-  return [`${file.path}:1: room ${room} has no place in the layers`]
+function unknownModule(file: TextFile): Finding[] {
+  const module = moduleOf(file.path)
+  if (module === undefined || layerOf(module) >= 0) return []
+  return [`${file.path}:1: room ${module} has no place in the layers`]
 }
 
-/** `process.getBuiltinModule` makes a pure room as impure as an import does. */
+/** `process.getBuiltinModule` makes a pure module as impure as an import does. */
 function builtinsTaken({ path, text }: TextFile): Finding[] {
   if (!isPure(path)) return []
   return [...text.matchAll(/getBuiltinModule\('([^']+)'\)/g)].flatMap(({ 1: name = '', index }) =>
@@ -128,10 +128,10 @@ function importDefect(from: string, one: Import): string | undefined {
   if (fromTop !== targetTop) {
     if (fromTop === 'src' || !OUTSIDE[fromTop]?.includes(targetTop))
       return `${fromTop} may not import ${targetTop}`
-    // Tests may look behind the face of a room.
+    // Tests may import any file of a module.
     return fromTop === 'test' || targetTop !== 'src' ? undefined : faceDefect(target)
   }
-  return fromTop === 'src' ? roomDefect(from, target, one) : undefined
+  return fromTop === 'src' ? moduleDefect(from, target, one) : undefined
 }
 
 function packageDefect(from: string, { specifier, isOfTypes }: Import): string | undefined {
@@ -146,10 +146,10 @@ function packageDefect(from: string, { specifier, isOfTypes }: Import): string |
 const featureOf = (path: string): string | undefined => /^src\/features\/(\w+)\//.exec(path)?.[1]
 
 function featureDefect(from: string, target: string, { names, isOfTypes }: Import): string | undefined {
-  if (roomOf(from) !== 'features') {
-    const mayKnowList = from === PROGRAM || roomOf(from) === 'library'
+  if (moduleOf(from) !== 'features') {
+    const mayKnowList = from === PROGRAM || moduleOf(from) === 'library'
     // The library shows the views of features in its types.
-    const isType = roomOf(from) === 'library' && isOfTypes
+    const isType = moduleOf(from) === 'library' && isOfTypes
     return mayKnowList && (target === LIST || isType)
       ? undefined
       : 'the core may import only the list of features'
@@ -161,15 +161,15 @@ function featureDefect(from: string, target: string, { names, isOfTypes }: Impor
   return featureOf(from) === featureOf(target) ? undefined : faceDefect(target)
 }
 
-function roomDefect(from: string, target: string, one: Import): string | undefined {
-  const [fromRoom, targetRoom] = [roomOf(from), roomOf(target)]
-  if (targetRoom === 'features') return featureDefect(from, target, one)
-  if (isPure(from) && fromRoom === 'features' && targetRoom !== 'base')
-    return `a pure core may not import ${targetRoom}`
-  if (fromRoom === targetRoom) return fromRoom === 'node' ? nodeDefect(from, target) : undefined
-  if (targetRoom === undefined) return 'nothing in src may import the entry of the library'
-  if (fromRoom !== undefined && layerOf(targetRoom) >= layerOf(fromRoom))
-    return `${fromRoom} may not import ${targetRoom}`
+function moduleDefect(from: string, target: string, one: Import): string | undefined {
+  const [fromModule, targetModule] = [moduleOf(from), moduleOf(target)]
+  if (targetModule === 'features') return featureDefect(from, target, one)
+  if (isPure(from) && fromModule === 'features' && targetModule !== 'base')
+    return `a pure core may not import ${targetModule}`
+  if (fromModule === targetModule) return fromModule === 'node' ? nodeDefect(from, target) : undefined
+  if (targetModule === undefined) return 'nothing in src may import the entry of the library'
+  if (fromModule !== undefined && layerOf(targetModule) >= layerOf(fromModule))
+    return `${fromModule} may not import ${targetModule}`
   return faceDefect(target)
 }
 
@@ -190,8 +190,8 @@ function faceDefect(target: string): string | undefined {
     : `${target} is not an index.ts`
 }
 
-function layerOf(room: string): number {
-  return LAYERS.findIndex((rooms: readonly string[]) => rooms.includes(room))
+function layerOf(module: string): number {
+  return LAYERS.findIndex((modules: readonly string[]) => modules.includes(module))
 }
 
 function topOf(path: string): string {

@@ -46,8 +46,8 @@ const IMPURE = [
 ]
 
 test('the linter finds clocks, randomness, promises and globals in each pure room, and nowhere else', () => {
-  for (const room of ['base', 'raft', 'membership', 'authority', 'task', 'placement'])
-    expect(linesFound(`src/${room}/sub/x.ts`, IMPURE.join('\n')), room).toEqual(linesOf(IMPURE))
+  for (const module of ['base', 'raft', 'membership', 'authority', 'task', 'placement'])
+    expect(linesFound(`src/${module}/sub/x.ts`, IMPURE.join('\n')), module).toEqual(linesOf(IMPURE))
   expect(linesFound('src/net/x.ts', IMPURE.join('\n'))).toEqual([])
 })
 

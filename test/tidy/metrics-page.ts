@@ -6,11 +6,11 @@ import { gpuFamilies } from '../../src/features/metrics/node/gpu-series.ts'
 import { meshFamilies, nodeInfo, problemFamilies } from '../../src/features/metrics/node/mesh-series.ts'
 import { exportFamily } from '../../src/features/otel/node/index.ts'
 import { ruleFamilies } from '../../src/features/reactions/node/rule-series.ts'
-import type { DriverLook } from '../../src/gpu/index.ts'
+import type { DriverSample } from '../../src/gpu/index.ts'
 import { EventCounts } from '../../src/node/events/event-counts.ts'
 import type { Family } from '../../src/node/events/metric-family.ts'
 import type { TaskRecord } from '../../src/task/index.ts'
-import { played, ready } from '../node/devices/played-look.ts'
+import { played, ready } from '../node/devices/fake-sample.ts'
 import { page, table } from './reference-pages.ts'
 
 function populiFamilies(): readonly Family[] {
@@ -38,8 +38,8 @@ function populiFamilies(): readonly Family[] {
 }
 
 function nvidiaFamilies(): readonly Family[] {
-  const look = ready([played(0)]) as Extract<DriverLook, { state: 'ready' }>
-  return dcgmFamilies(look, { hostname: '', hostLabel: 'Hostname', lastXidOf: () => 0 })
+  const sample = ready([played(0)]) as Extract<DriverSample, { state: 'ready' }>
+  return dcgmFamilies(sample, { hostname: '', hostLabel: 'Hostname', lastXidOf: () => 0 })
 }
 
 const labelsOf = ({ samples }: Family): string =>

@@ -7,7 +7,7 @@ import {
   checkCodesUsed,
   checkDependencies,
   checkLimitsUsed,
-  checkRoomFaces,
+  checkModuleIndexes,
   type Manifest,
 } from './registries.ts'
 import { ROOT, repositoryFiles, sample } from './repository.ts'
@@ -31,7 +31,7 @@ test('every type of event is recorded', () => {
 })
 
 test('every room has an index that says what it is for', () => {
-  expect(checkRoomFaces(repositoryFiles())).toEqual([])
+  expect(checkModuleIndexes(repositoryFiles())).toEqual([])
 })
 
 test('every dependency is exact, explained and used', () => {
@@ -62,7 +62,7 @@ describe('the rules find', () => {
       'src/net/index.ts': "export { a } from './a.ts'",
       'src/store/index.ts': "/** store: keeps what must survive. */\nexport { a } from './a.ts'",
     })
-    expect(checkRoomFaces(files)).toEqual([
+    expect(checkModuleIndexes(files)).toEqual([
       'src/raft/index.ts: missing',
       'src/net/index.ts: does not begin with what the room is for',
     ])

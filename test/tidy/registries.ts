@@ -1,6 +1,6 @@
-/** The registries: what they list is used, what is used is listed, and every room says what it is for. */
+/** The registries: what they list is used, what is used is listed, and every module says what it is for. */
 import { importsOf } from './imports.ts'
-import { roomOf } from './layering.ts'
+import { moduleOf } from './layering.ts'
 import type { Finding, TextFile } from './repository.ts'
 
 /** Codes that no literal in `src` outside of their registry names. */
@@ -35,11 +35,11 @@ function matchesInSource(files: readonly TextFile[], registry: string, pattern: 
   )
 }
 
-/** Each room has an `index.ts` that begins with what the room is for. */
-export function checkRoomFaces(files: readonly TextFile[]): Finding[] {
-  const rooms = [...new Set(files.flatMap((file) => roomOf(file.path) ?? []))]
-  return rooms.flatMap((room) => {
-    const path = `src/${room}/index.ts`
+/** Each module has an `index.ts` that begins with what the module is for. */
+export function checkModuleIndexes(files: readonly TextFile[]): Finding[] {
+  const modules = [...new Set(files.flatMap((file) => moduleOf(file.path) ?? []))]
+  return modules.flatMap((module) => {
+    const path = `src/${module}/index.ts`
     const face = files.find((file) => file.path === path)
     if (face === undefined) return [`${path}: missing`]
     return /^\/\*\*[\s\S]{20,}?\*\//.test(face.text)

@@ -1,4 +1,4 @@
-/** The files that the tidy rules look at: what git tracks plus what it would add, so that a new file counts at once. */
+/** The files that the tidy rules check: what git tracks plus what it would add, so that a new file counts at once. */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { extname, join } from 'node:path'

@@ -1,4 +1,4 @@
-/** What must not stand in the code: errors without a code, ways around the compiler, forgotten notes, paths of one machine. */
+/** What must not stand in the code: errors without a code, ways around the compiler, forgotten reminders, paths of one machine. */
 import { type Finding, matchingLines, type TextFile } from './repository.ts'
 
 const PRODUCTION = /^(src|bootstrap|simulations)\/.*\.tsx?$/

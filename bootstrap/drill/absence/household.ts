@@ -11,8 +11,8 @@ import { DrillFailure } from '../drill-failure.ts'
 import { becomes, until } from '../waiting.ts'
 import { dueLines, KEPT, OFFLINE, PERIOD_MS, SCHEDULES, type Traces } from './traces.ts'
 
-const PATIENCE_MS = 240_000
-const LOOK_MS = 250
+const TIMEOUT_MS = 240_000
+const POLL_MS = 250
 
 const controlOf = ({ dataDir }: DemoNode): ControlClient => controlClient(dataDir)
 
@@ -45,7 +45,7 @@ export class Household {
     const view = await this.verdict(attic, minutes)
     if (view.state === 'passed') {
       say((await laptop.cli(['absence', laptop.name, '--wait'])).trimEnd())
-      await becomes(() => this.haveRun([...dueLines(view), ...KEPT]), PATIENCE_MS, LOOK_MS)
+      await becomes(() => this.haveRun([...dueLines(view), ...KEPT]), TIMEOUT_MS, POLL_MS)
     }
     return { view, lines: await this.lines() }
   }
@@ -105,14 +105,14 @@ export class Household {
     await this.until('a leader has no open run', async () => {
       const { authority } = await attic.status()
       const { schedules } = await controlOf(attic).schedules({ does: 'list' })
-      const isQuiet = schedules.every(
+      const isIdle = schedules.every(
         ({ runs: [newest], dueSinceUnixMs, nextUnixMs = 0 }) =>
           newest?.state === 'completed' &&
           dueSinceUnixMs === undefined &&
           nextUnixMs - Date.now() > PERIOD_MS / 5,
       )
       found = this.servers.find(({ name }) => name === authority.leader)
-      return isQuiet && found !== undefined
+      return isIdle && found !== undefined
     })
     const leader = present(found, 'the leader')
     await leader.end('SIGKILL')
@@ -132,7 +132,7 @@ export class Household {
   private async verdict(observer: DemoNode, minutes: number): Promise<AbsenceView> {
     const isOver = async (): Promise<boolean> =>
       ['passed', 'failed'].includes((await this.show(observer)).state)
-    await this.until('the verdict', isOver, minutes * 60_000 + PATIENCE_MS)
+    await this.until('the verdict', isOver, minutes * 60_000 + TIMEOUT_MS)
     return this.show(observer)
   }
 
@@ -154,13 +154,13 @@ export class Household {
   }
 
   /** On a slow machine, a node may have no leader or no answer for a moment. */
-  private until(what: string, condition: () => Promise<boolean>, withinMs = PATIENCE_MS): Promise<void> {
+  private until(what: string, condition: () => Promise<boolean>, withinMs = TIMEOUT_MS): Promise<void> {
     const tried = (): Promise<boolean> =>
       condition().catch((thrown: unknown) => {
         if (!(thrown instanceof CodedError || thrown instanceof CliFailure)) throw thrown
         this.say(`trying again: ${thrown.message}`)
         return false
       })
-    return until(what, withinMs, tried, LOOK_MS)
+    return until(what, withinMs, tried, POLL_MS)
   }
 }

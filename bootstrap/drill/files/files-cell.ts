@@ -4,10 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Random } from '../../../src/base/index.ts'
 import type { TaskDetailView } from '../../../src/node/control/index.ts'
 import { outputAt, taskAt, whatIsLeft } from '../after-task.ts'
-import { ENDS_WITHIN_TTLS, PATIENCE_MS, REACHED_WITHIN_MS } from '../cell.ts'
+import { ENDS_WITHIN_TTLS, REACHED_WITHIN_MS, TIMEOUT_MS } from '../cell.ts'
 import type { Roles, Stage } from '../drill-mesh.ts'
 import { outcomeOf, promisesBroken, type Verdict } from '../judge.ts'
-import { type LifeOfExecution, TaskLife } from '../task-life.ts'
+import { type ExecutionLifecycle, TaskLifecycle } from '../task-lifecycle.ts'
 import { becomes, until } from '../waiting.ts'
 import type { FilesFault } from './files-faults.ts'
 import type { FilesStep } from './files-steps.ts'
@@ -20,7 +20,7 @@ const OUTLIVES_MS = 3000
 const HOME_WITHIN_MS = 60_000
 /** The submitter repeats that it has the results. */
 const DELETED_WITHIN_MS = 60_000
-const LOOK_MS = 500
+const POLL_MS = 500
 
 export interface FilesCell {
   readonly step: FilesStep
@@ -37,21 +37,21 @@ export async function playFilesCell(
   const startedAt = performance.now()
   const { submitter, worker, third } = roles
   const project = new Project(join(submitter.home, basename(folder)), seed)
-  const life = new TaskLife(join(folder, 'life'), project.work)
+  const lifecycle = new TaskLifecycle(join(folder, 'life'), project.work)
   const { holds } = roles[step.at]
   holds.arm(step.hook, step.isRepeated ? new Random(seed).integer(1, RESULTS) : undefined)
-  if (step.ends) life.finish()
+  if (step.ends) lifecycle.finish()
   const user = new FilesUser(submitter, project.folder)
   try {
-    const working = user.work(argsOf(worker.name, life))
+    const working = user.work(argsOf(worker.name, lifecycle))
     await until(`step "${step.name}"`, REACHED_WITHIN_MS, () => holds.isReached(step.hook))
     const release = (): void => holds.release(step.hook)
     await fault.happens({ ...roles, ttlMs, release: fault.outlivesNode ? () => undefined : release })
     if (fault.outlivesNode) await sleep(OUTLIVES_MS)
     release()
-    life.finish()
+    lifecycle.finish()
     const nodesEnded: string[] = []
-    const withinMs = ttlMs * ENDS_WITHIN_TTLS + PATIENCE_MS
+    const withinMs = ttlMs * ENDS_WITHIN_TTLS + TIMEOUT_MS
     await becomes(async () => {
       nodesEnded.push(...(await mesh.restartEnded()))
       return user.exitCode === 0
@@ -63,9 +63,9 @@ export async function playFilesCell(
     await becomes(async () => {
       task = await taskAt(roles, user.taskId)
       return task?.endedUnixMs !== undefined
-    }, PATIENCE_MS)
+    }, TIMEOUT_MS)
     const facts = {
-      ...{ fault, nodesEnded, executions: life.executions() },
+      ...{ fault, nodesEnded, executions: lifecycle.executions() },
       roles: { submitter: submitter.name, worker: worker.name, third: third.name },
       task,
       output: await outputAt(roles, user.taskId),
@@ -86,13 +86,13 @@ export async function playFilesCell(
     }
   } finally {
     user.stop()
-    life.finish()
+    lifecycle.finish()
     project.remove()
-    await makeRoom(roles)
+    await makeSpace(roles)
   }
 }
 
-function argsOf(on: string, { env, argv }: TaskLife): readonly string[] {
+function argsOf(on: string, { env, argv }: TaskLifecycle): readonly string[] {
   const variables = Object.entries(env).flatMap(([name, value]) => ['--env', `${name}=${value}`])
   return ['--files', '--on', on, '--fallback', 'local', ...variables, '--', ...argv]
 }
@@ -102,11 +102,11 @@ async function notFetched(
   roles: Roles,
   user: FilesUser,
   project: Project,
-  executions: readonly LifeOfExecution[],
+  executions: readonly ExecutionLifecycle[],
 ): Promise<string[]> {
   const { submitter, worker } = roles
   const { taskId } = user
-  // An execution writes its files between its first two signs of life.
+  // An execution writes its files between its first two heartbeats.
   const writers = executions.filter(({ startMs, lastMs, isOver }) => isOver || lastMs > startMs)
   let left: string[] = []
   await becomes(
@@ -122,13 +122,13 @@ async function notFetched(
       return left.length === 0
     },
     DELETED_WITHIN_MS,
-    LOOK_MS,
+    POLL_MS,
   )
   return left
 }
 
 /** Deletes the copies of the folder, because the disks are small. */
-async function makeRoom({ submitter, worker }: Roles): Promise<void> {
+async function makeSpace({ submitter, worker }: Roles): Promise<void> {
   for (const { control, name } of [submitter, worker])
     await control.kept({ on: name, deletes: true }).catch(() => undefined)
 }

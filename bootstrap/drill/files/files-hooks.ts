@@ -21,7 +21,7 @@ const hook = (
 const arriving = hook('transfer/file-placer.ts', { class: 'FilePlacer', method: 'place' })
 
 export const FILES_HOOKS = {
-  // Everything was looked at, and nothing is noted.
+  // Everything was scanned, and nothing is recorded.
   'folder seen': hook('store/snapshots.ts', { class: 'Snapshots', method: 'take' }, { isBlocking: true }),
   'file arriving at the worker': arriving,
   // All results have left the copy, and no list of them is there.

@@ -1,4 +1,4 @@
-/** A folder of a user that goes along with a command, what the command does in it, and what must be there in the end. */
+/** A folder of a user that is uploaded with a command, what the command does in it, and what must be there in the end. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Random } from '../../../src/base/index.ts'
@@ -8,7 +8,7 @@ export const RESULTS = 12
 export const SENT = 12
 const BYTES_MAX = 60_000
 
-/** The command writes into these files of the user. The first one is a log, and the second one does not go along. */
+/** The command writes into these files of the user. The first one is a log, and the second one is not uploaded. */
 const LOG = 'notes.log'
 const OWN = 'runs/own'
 const REWRITTEN = 'model'

@@ -10,7 +10,7 @@ import { HOST_NAMES, type HostName, type OverlayNetwork, prefixOf, tunnelOf } fr
 const PORTS = { peer: 9846, facade: 9847 }
 /** Only decides when a failure is reported. */
 const WITHIN_MS = 120_000
-const LOOK_MS = 100
+const POLL_MS = 100
 
 export class OverlayWorld {
   readonly network: OverlayNetwork
@@ -70,8 +70,8 @@ export class OverlayWorld {
     })
   }
 
-  until(what: string, condition: () => Promise<boolean>, lookMs = LOOK_MS): Promise<void> {
-    return until(what, WITHIN_MS, () => condition().catch(() => false), lookMs)
+  until(what: string, condition: () => Promise<boolean>, pollMs = POLL_MS): Promise<void> {
+    return until(what, WITHIN_MS, () => condition().catch(() => false), pollMs)
   }
 
   async statusOf(from: HostName, member: HostName): Promise<NodeView['status'] | undefined> {

@@ -26,7 +26,7 @@ export async function drillOverlay(folder: string, say: (text: string) => void):
   }
 }
 
-/** Prints figures instead of playing the cells. */
+/** Prints results instead of playing the cells. */
 export async function measure(folder: string, rounds: number, say: (text: string) => void): Promise<boolean> {
   const world = await OverlayWorld.make(await OverlayNetwork.make(folder), folder, ['nas', 'attic', 'box'])
   try {

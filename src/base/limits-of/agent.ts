@@ -12,7 +12,7 @@ export const AGENT_LIMITS = {
   agentPageBytesMax: 16 * 1024,
   /** A list of machines or tasks in one result, as JSON. The result says how many entries are left out. */
   agentListCharsMax: 12_000,
-  /** A command, an error or a note in a result. A longer one is cut. */
+  /** A command, an error or a notice in a result. A longer one is cut. */
   agentTextCharsMax: 1000,
   /** The name of an agent in the audit log and in the session of its tasks. A longer one is cut. */
   agentNameCharsMax: 40,

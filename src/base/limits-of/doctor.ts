@@ -13,7 +13,7 @@ export const DOCTOR_LIMITS = {
   /** Members that a node examines at a time. The others wait. */
   examinedAtOnceMax: 32,
   /** Time that a firewall, Tailscale or another program of this machine has to answer. After it, it counts as absent. */
-  machineLookMsMax: 1000,
+  machineProbeMsMax: 1000,
   /** Chains of nftables that a remedy names. A packet passes one or two. Above the limit, the others are left out. */
   firewallChainsMax: 4,
   /** The answer of Tailscale, which has 1 KiB for each machine in its network. A longer one is not read. */

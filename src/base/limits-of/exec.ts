@@ -13,10 +13,10 @@ export const EXEC_LIMITS = {
   execFrameBytesMax: 4 * MiB,
   /** Unsent bytes for the guardian. Above the limit, the guardian is considered lost, because it has read nothing for a long time. */
   execCommandQueueBytesMax: 16 * MiB,
-  /** Attempts to kill the processes of a command, 50 ms apart after the first. They give a driver 5 seconds to release a dying process. After them, the command counts as not quiet. */
-  execQuietRoundsMax: 105,
+  /** Attempts to kill the processes of a command, 50 ms apart after the first. They give a driver 5 seconds to release a dying process. After them, the command counts as not terminated. */
+  execKillRoundsMax: 105,
   /** Checks of a silent pipe that is still open although all known writers are dead, 50 ms apart. After half a second the pipe is closed, because a foreign process holds it. */
-  execIdleLooksMax: 10,
+  execIdlePollsMax: 10,
   /** Time for delivering the remaining output of a command that was killed. After it the rest is dropped, because the person who ended the command is waiting. */
   execDrainMsMax: 2000,
   /** Time that the processes which a command leaves running get to finish by themselves: enough for a `tee` that writes the last lines, and short for a person who waits. After it, they are ended. */
@@ -81,8 +81,8 @@ export const EXEC_LIMITS = {
   taskAttemptsMax: 10,
   /** Attempts that the mesh ended for the same reason, such as a lease that could not be kept. After them the task fails with that reason. */
   taskSameStopsMax: 3,
-  /** The note in the output of a task that tells why it starts again: one sentence. A longer note is cut. */
-  noteCharsMax: 300,
+  /** The notice in the output of a task that tells why it starts again: one sentence. A longer notice is cut. */
+  noticeCharsMax: 300,
   /** Changes in the history of one task: ten attempts with all their states and waits. Above the limit, the first and the newest changes are kept. */
   taskHistoryMax: 100,
   /** Ended tasks that `populi tasks` still lists. Above the limit, the oldest are forgotten. */
@@ -107,14 +107,14 @@ export const EXEC_LIMITS = {
   gpuEvidenceMax: 8,
   /** GPUs whose errors are remembered, including GPUs that were removed from the machine. Above the limit, the GPU whose last error is oldest is forgotten. */
   gpuDevicesKeptMax: 64,
-  /** Critical GPU errors that are read in one look at the driver. The next look reads the others. */
+  /** Critical GPU errors that are read in one poll of the driver. The next poll reads the others. */
   gpuXidsMax: 64,
   /** Name of a GPU, or of the program that uses it, in the node record. With 16 GPUs these names take 4 KiB at most. A longer name is cut. */
   gpuNameCharsMax: 48,
   /** Time for one answer of the GPU driver, which needs seconds per GPU to start when nothing keeps the GPUs awake. After it, the driver counts as silent, and the process that asked it is killed. */
   gpuAnswerMsMax: 10_000,
-  /** Time that the driver gets to release a GPU after its task has ended: as long as a dying process gets (`execQuietRoundsMax`), or less if the lease ends earlier. After it, the GPU gets no new tasks. */
-  gpuQuietMsMax: 5_000,
+  /** Time that the driver gets to release a GPU after its task has ended: as long as a dying process gets (`execKillRoundsMax`), or less if the lease ends earlier. After it, the GPU gets no new tasks. */
+  gpuReleaseMsMax: 5_000,
   /** Time for which an AMD GPU that the kernel no longer lists is shown as lost, which is enough for a reset. After it, the GPU counts as removed. */
   gpuLostMsMax: 600_000,
   /** Files in one capture of `populi gpus --capture`. A desktop needs about 300. Further files are left out, and the capture says so. */

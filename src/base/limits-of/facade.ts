@@ -19,7 +19,7 @@ export const FACADE_LIMITS = {
   /** Time to receive the body of an HTTP request. Legacy clients wait as long for their answer. */
   facadeRequestMsMax: 30_000,
   /** Time between two checks for HTTP requests that take too long. Each check wakes the process. */
-  facadeLookMs: 5_000,
+  facadePollMs: 5_000,
   /** Time to answer an HTTP request. It is below `enrolAttemptMsMax`, so that the caller still receives the error `operation.timeout`. */
   facadeHandlerMsMax: 8_000,
   /** Time after which an idle HTTP connection is closed. Legacy clients close theirs after 90 s. The client must close first, or a request could be lost. */

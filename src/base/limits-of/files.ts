@@ -11,9 +11,9 @@ export const FILES_LIMITS = {
   /** A file that changed less than this before a scan is compared by content, because some file systems keep times in steps of two seconds. */
   folderFreshMs: 2000,
   /** Files whose sizes are added up for one folder that is not uploaded, such as a virtual environment. They take 0.2 s. Above the limit, its size is not reported. */
-  leftOutLooksMax: 40_000,
+  leftOutScansMax: 40_000,
   /** The same for everything that is not uploaded. */
-  leftOutLooksTotalMax: 60_000,
+  leftOutScansTotalMax: 60_000,
   /** Results that a message about a task names. The others are only counted. */
   placedNamesMax: 20,
   /** Files that a command has deleted, and that a message names. */
@@ -105,7 +105,7 @@ export const FILES_LIMITS = {
   /** Files and folders directly in the folder of the checkpoints. Those above the limit are not transferred until others are deleted. */
   checkpointsMax: 256,
   /** Results up to this size are downloaded automatically. Larger ones wait on the worker until a user asks for them, because a laptop may lack the space. */
-  homecomingBytesMax: 20 * 1024 * MiB,
+  resultDownloadBytesMax: 20 * 1024 * MiB,
   /** The standard error of a failed files process. Only the end is logged. */
   filesLastWordsCharsMax: 2000,
 } as const

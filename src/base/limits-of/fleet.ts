@@ -16,8 +16,8 @@ export const FLEET_LIMITS = {
   absenceMsMax: 7 * 86_400_000,
   /** The time for which the observer may be off, which is enough for a reboot. After more, or after half of the absence, it fails. */
   absenceUnwatchedMsMax: 600_000,
-  /** Troubles that the verdict names for the time away, and as many for the return. The first one already makes it fail. */
-  absenceTroublesMax: 20,
+  /** Problems that the verdict names for the time away, and as many for the return. The first one already makes it fail. */
+  absenceProblemsMax: 20,
   /** Machines whose newest absence an observer keeps. The oldest verdict is deleted; without one, a new absence is refused. */
   absencesKeptMax: 32,
 } as const

@@ -1,6 +1,6 @@
 /** The part of the limits about tasks on several machines. */
 export const GROUP_LIMITS = {
-  /** Machines of one task, each of which watches all the others. More are refused. Members do not need room among the unfinished tasks of their submitter. */
+  /** Machines of one task, each of which watches all the others. More are refused. Members do not need space among the unfinished tasks of their submitter. */
   groupMachinesMax: 8,
   /** How often a group asks machines to agree. After so many refusals it fails. */
   groupRoundsMax: 50,

@@ -18,7 +18,7 @@ export const NET_LIMITS = {
   peerBulkWriteBytesMax: 640 * KiB,
   /** Bytes of a forwarded connection that are gathered for one write. At the limit, its source is not read. */
   forwardWriteBytesMax: 256 * KiB,
-  /** The largest credit that a receiver may give, with room for later versions that have larger windows. With more, the stream is reset. */
+  /** The largest credit that a receiver may give, with space for later versions that have larger windows. With more, the stream is reset. */
   peerCreditBytesMax: 64 * MiB,
   /** Streams of one protocol that one connection may open at a time. One is used, and the second replaces it after a reset. libp2p resets the newest one above the limit. */
   peerStreamsMax: 2,

@@ -20,6 +20,6 @@ export const REACTION_LIMITS = {
   noticeSendMsMax: 30_000,
   /** The part of a server's explanation that is shown when it refuses a message. The rest is not read. */
   noticeRefusalCharsMax: 200,
-  /** How long a node tries to pass an event to a machine with rules. It is enough for a restart, and a laptop that wakes gets no old news. */
+  /** How long a node tries to pass an event to a machine with rules. It is enough for a restart, and a laptop that wakes gets no old events. */
   eventRelayMsMax: 600_000,
 } as const

@@ -37,7 +37,7 @@ export const STORE_LIMITS = {
   outputOpenFilesMax: 64,
 
   /** Time between two checks that the data directory still exists. A check takes some microseconds. */
-  folderLookMs: 5000,
+  folderPollMs: 5000,
 
   /** Damages that `populi store check` lists for people. `--json` lists all of them. */
   damageShownMax: 24,

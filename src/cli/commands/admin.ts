@@ -128,7 +128,7 @@ function addOrders(cli: Cli, admin: Command): void {
     examples: ['populi admin orders'],
     run: async () =>
       cli.answer(await cli.client.orders(), (orders) =>
-        orders.length === 0 ? 'No orders.\n' : renderTable(columns(cli.io.now()), orders, cli.look),
+        orders.length === 0 ? 'No orders.\n' : renderTable(columns(cli.io.now()), orders, cli.display),
       ),
   })
 }

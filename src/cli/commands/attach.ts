@@ -26,7 +26,7 @@ export function addAttach(cli: Cli, program: Command): void {
         ({ terminal, endedUnixMs }) => terminal === true && endedUnixMs === undefined,
       )
       await cli.answer(open, (all) =>
-        all.length === 0 ? 'No shell is open.\n' : renderTable(COLUMNS, all, cli.look),
+        all.length === 0 ? 'No shell is open.\n' : renderTable(COLUMNS, all, cli.display),
       )
     },
   }).argument('[id]', 'id of the task')

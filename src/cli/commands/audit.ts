@@ -27,7 +27,7 @@ export function addAudit(cli: Cli, program: Command): void {
         outcome: reason ?? 'done',
       }))
       await cli.answer(entries, () =>
-        entries.length === 0 ? 'No changes are recorded.\n' : renderTable(COLUMNS, entries, cli.look),
+        entries.length === 0 ? 'No changes are recorded.\n' : renderTable(COLUMNS, entries, cli.display),
       )
     },
   })

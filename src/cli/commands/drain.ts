@@ -11,7 +11,7 @@ import { orderText } from '../render/order.ts'
 import { duration } from '../render/time.ts'
 
 /** A task that ends between the last poll and the deadline counts as ended by the deadline. */
-const LOOK_EVERY_MS = 250
+const POLL_EVERY_MS = 250
 
 interface DrainOptions {
   readonly deadline?: number
@@ -80,7 +80,7 @@ export async function untilDrained(cli: Cli, order: OrderView): Promise<void> {
     const isStale = confirmed.includes(name) && isThere(node) && !node.orders.isFollowed
     if (state !== said && !isStale) await cli.say(`${name}: ${state}${timeLeft(drainDeadlineUnixMs, now)}.\n`)
     said = state
-    await cli.io.pause(LOOK_EVERY_MS)
+    await cli.io.pause(POLL_EVERY_MS)
   }
 }
 

@@ -87,7 +87,9 @@ async function tell(cli: Cli, notice: EventNotice): Promise<void> {
   switch (notice.type) {
     case 'event': {
       const { event } = notice
-      return cli.io.stdout.write(cli.json ? `${toJson(event)}\n` : `${renderEvent(event, cli.look.paint)}\n`)
+      return cli.io.stdout.write(
+        cli.json ? `${toJson(event)}\n` : `${renderEvent(event, cli.display.paint)}\n`,
+      )
     }
     case 'missed':
       if (cli.json) return cli.io.stdout.write(`${toJson({ missed: notice.count })}\n`)

@@ -49,8 +49,8 @@ export function addGpus(cli: Cli, program: Command): void {
 async function writeCapture(cli: Cli, file: string): Promise<void> {
   const capture = await gpuCaptureOf(cli)
   const path = await writeNewJson(cli, '--capture', file, capture)
-  const [nvidia, amd] = [capture.nvidia, capture.amd].map((look) =>
-    'devices' in look ? look.devices.length : 0,
+  const [nvidia, amd] = [capture.nvidia, capture.amd].map((display) =>
+    'devices' in display ? display.devices.length : 0,
   )
   await cli.answer(
     { path, nvidia, amd },
@@ -137,18 +137,18 @@ function programsOf({ gpu }: Row): string | undefined {
 
 function renderMesh(cli: Cli, nodes: readonly NodeGpusView[]): string {
   const rows = rowsOf(nodes)
-  const table = rows.length === 0 ? 'No GPUs that tasks can use.\n' : renderTable(MESH, rows, cli.look)
-  return [table, ...nodes.flatMap((node) => notesOn(cli, node))].join('')
+  const table = rows.length === 0 ? 'No GPUs that tasks can use.\n' : renderTable(MESH, rows, cli.display)
+  return [table, ...nodes.flatMap((node) => noticesOn(cli, node))].join('')
 }
 
 function renderOwn(cli: Cli, nodes: readonly NodeGpusView[]): string {
   const rows = rowsOf(nodes)
-  const table = rows.length === 0 ? 'No GPUs that tasks can use.\n' : renderTable(OWN, rows, cli.look)
-  return [table, ...nodes.flatMap((node) => notesOn(cli, node))].join('')
+  const table = rows.length === 0 ? 'No GPUs that tasks can use.\n' : renderTable(OWN, rows, cli.display)
+  return [table, ...nodes.flatMap((node) => noticesOn(cli, node))].join('')
 }
 
-/** Notes that do not fit into the table: why a node has no GPUs, which GPUs no task can use, and the errors of single GPUs. */
-function notesOn(cli: Cli, { nodeId, self, trouble, others, gpus }: NodeGpusView): readonly string[] {
+/** Notices that do not fit into the table: why a node has no GPUs, which GPUs no task can use, and the errors of single GPUs. */
+function noticesOn(cli: Cli, { nodeId, self, trouble, others, gpus }: NodeGpusView): readonly string[] {
   const besides = others.map(({ name, memoryMib, layer }) =>
     [name, memoryMib === undefined ? '' : `${gib(memoryMib)} GiB`, layer === undefined ? '' : `(${layer})`]
       .filter((part) => part !== '')

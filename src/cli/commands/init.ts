@@ -28,6 +28,6 @@ export function enrolled(cli: Cli, node: EnrolledNode): string {
       ['scope', node.scopeId],
       ['data', node.dataDir],
     ],
-    cli.look,
+    cli.display,
   )
 }

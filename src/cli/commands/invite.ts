@@ -4,7 +4,7 @@ import type { InviteRequest, InviteView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { refuseOlderNode } from '../older-node.ts'
 import { choiceOption, durationOption } from '../options.ts'
-import { asRole } from '../render/role.ts'
+import { formatRole } from '../render/role.ts'
 import { printable } from '../render/text.ts'
 import { duration } from '../render/time.ts'
 import { showWords } from '../setup/shown-words.ts'
@@ -76,7 +76,7 @@ const SUBMITTER_RISK =
 
 /** Such as `, as a worker and for 7 d`. */
 function membership(role: Role | undefined, forMs: number | undefined): string {
-  const parts = [...(role ? [asRole(role)] : []), ...(forMs ? [`for ${duration(forMs)}`] : [])]
+  const parts = [...(role ? [formatRole(role)] : []), ...(forMs ? [`for ${duration(forMs)}`] : [])]
   return parts.length === 0 ? '' : `, ${parts.join(' and ')}`
 }
 

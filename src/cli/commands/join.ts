@@ -62,8 +62,8 @@ async function join(cli: Cli, options: JoinOptions, given: string): Promise<void
   const { nodeId, at, on, lend, service, waitReady } = options
   const { dataDir, deps } = cli
   // This is checked before the invite is used up.
-  const obstacle = service && deps.service.obstacle()
-  if (obstacle) throw obstacle
+  const blocker = service && deps.service.blocker()
+  if (blocker) throw blocker
   const invite = await inviteFor(cli, given === '-' ? await readInvite(cli.io) : given, { at })
   // As with `populi up`: beyond loopback, the legacy HTTP routes would need a secret.
   const settings = { ...(on && { peerOn: on.join(), facadeLegacy: false }), ...(lend && { lend }) }

@@ -11,7 +11,7 @@ export function addLeases(cli: Cli, program: Command): void {
     examples: ['populi leases'],
     run: async () =>
       cli.answer(await cli.client.leases(), (leases) =>
-        leases.length === 0 ? 'No leases.\n' : renderTable(columns(cli.io.now()), leases, cli.look),
+        leases.length === 0 ? 'No leases.\n' : renderTable(columns(cli.io.now()), leases, cli.display),
       ),
   })
 }

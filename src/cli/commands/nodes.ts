@@ -21,8 +21,8 @@ export function addNodes(cli: Cli, program: Command): void {
     run: async ({ wide = false }) => {
       const nodes = await cli.client.nodes()
       const rows = cli.json ? [] : await rowsOf(cli, nodes)
-      const look = wide ? { ...cli.look, width: undefined } : cli.look
-      await cli.answer(nodes, () => renderTable(columns(rows, wide), rows, look))
+      const display = wide ? { ...cli.display, width: undefined } : cli.display
+      await cli.answer(nodes, () => renderTable(columns(rows, wide), rows, display))
     },
   }).option('--wide', 'also show votes, connections, versions and addresses')
 }
@@ -78,7 +78,7 @@ const SELDOM: readonly Column<Row>[] = [
   { title: 'LABELS', cell: ({ labels }) => (labels.length === 0 ? undefined : labels.join(',')) },
   { title: 'PATHS', cell: ({ paths }) => paths?.join(',') },
   { title: 'ORDERS', cell: ordersOf, colour: () => 'yellow' },
-  { title: 'GPU TROUBLE', cell: gpuTroubleOf, colour: () => 'yellow' },
+  { title: 'GPU TROUBLE', cell: gpuProblemOf, colour: () => 'yellow' },
   { title: 'CLOCK', cell: clockOf, colour: () => 'yellow' },
 ]
 
@@ -104,7 +104,7 @@ function roleOf({ role, untilUnixMs }: NodeView): string | undefined {
 }
 
 /** Such as `1 withheld (gpu_not_quiet)`. `populi status` on that node shows which GPU it is. */
-function gpuTroubleOf({ gpusWithheld }: NodeView): string | undefined {
+function gpuProblemOf({ gpusWithheld }: NodeView): string | undefined {
   if (gpusWithheld.length === 0) return undefined
   const reasons = new Set(gpusWithheld.map(({ reason }) => reason))
   if (reasons.has('gpu_driver_updated')) return 'restart needed: the GPU driver was updated'
@@ -119,13 +119,13 @@ function updateOf({ update }: NodeView): string | undefined {
 }
 
 function clockOf({ clockAheadMs, unreliableClock }: NodeView): string | undefined {
-  const notes = [
+  const notices = [
     ...(clockAheadMs === undefined ? [] : [clockText(clockAheadMs)]),
     ...(unreliableClock === undefined
       ? []
       : [unreliableClock === 'wsl' ? 'unreliable (WSL2)' : 'unreliable']),
   ]
-  return notes.length === 0 ? undefined : notes.join(', ')
+  return notices.length === 0 ? undefined : notices.join(', ')
 }
 
 const TASKS_WIDTH = 24

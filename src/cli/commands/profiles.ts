@@ -37,7 +37,7 @@ export function addProfiles(cli: Cli, program: Command): void {
       await cli.answer(await Promise.all(asked), (rows) =>
         rows.length === 0
           ? 'No profiles. `populi up --profile NAME` sets one up.\n'
-          : renderTable(COLUMNS, rows, cli.look),
+          : renderTable(COLUMNS, rows, cli.display),
       )
     },
   })

@@ -12,7 +12,7 @@ import { FilesLine } from '../files-line.ts'
 import type { HomeTerminal } from '../home-terminal.ts'
 import type { EndingSignal } from '../io.ts'
 import type { PassedInput } from '../passed-input.ts'
-import { alongText, homeRemarks, homeText, staysText } from '../render/files.ts'
+import { formatUpload, homeRemarks, homeText, staysText } from '../render/files.ts'
 import { sentWarnings } from '../render/index.ts'
 import { type Colour, paintFor } from '../render/paint.ts'
 import { endOf, hintFor, leftText, reasonText, stateColour } from '../render/task.ts'
@@ -166,7 +166,7 @@ export class RunSession {
     switch (event.type) {
       case 'folder':
         for (const warning of sentWarnings(event, this.request)) await this.tell(warning, 'yellow', true)
-        return this.tell(alongText(event, this.request?.folder?.inside), 'cyan')
+        return this.tell(formatUpload(event, this.request?.folder?.inside), 'cyan')
       case 'output':
         this.shownBytes += event.chunk.length
         return this.cli.pass(event)
@@ -277,9 +277,9 @@ export class RunSession {
     const more = lines.map((line) => `\n  ${line}`).join('')
     const home = homeText(task)
     const came = home === undefined ? '' : `; ${home}`
-    const isNews =
+    const isUpdate =
       (!ran && task.state !== 'completed') || task.mayBeRunning === true || task.reason === 'out_of_memory'
-    const isShown = isNews || (this.terminal !== undefined && home !== undefined)
+    const isShown = isUpdate || (this.terminal !== undefined && home !== undefined)
     await this.tell(`task ${endOf(task)}${came}${more}`, stateColour(task.state), isShown)
     const stays = staysText(task)
     if (stays !== undefined) await this.tell(stays, 'cyan')

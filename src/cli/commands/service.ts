@@ -145,7 +145,7 @@ function renderService(cli: Cli, view: ServiceView, lastFailure: LastFailure | u
       ['unit', view.unitPath],
       ['log', view.log],
     ],
-    cli.look,
+    cli.display,
   )
 }
 
@@ -159,7 +159,7 @@ export function bootAdvice({ io }: Cli, { startsAtBoot }: ServiceView): string {
 }
 
 /** Lets a node finish its tasks before something that ends it, such as a restart. */
-const LOOK_EVERY_MS = 1000
+const POLL_EVERY_MS = 1000
 
 /**
  * Gives the node in `dataDir` no new tasks, waits for those that would end with it, and then calls `work`. Afterwards
@@ -211,6 +211,6 @@ async function untilDetached(cli: Cli, dataDir: string): Promise<undefined> {
     if (count !== said)
       await cli.say(`Waiting for ${count} commands of \`populi run\` that were typed here.\n`)
     said = count
-    await cli.io.pause(LOOK_EVERY_MS)
+    await cli.io.pause(POLL_EVERY_MS)
   }
 }

@@ -47,7 +47,7 @@ function renderStatus(cli: Cli, status: StatusView): string {
         : ['listen', NOWHERE, 'yellow'],
       ['data', status.dataDir],
     ],
-    cli.look,
+    cli.display,
   )
 }
 

@@ -75,7 +75,7 @@ function renderReport(cli: Cli, report: StoreReport): string {
         damage.length === 0 ? 'green' : 'red',
       ],
     ],
-    cli.look,
+    cli.display,
   )
 }
 

@@ -8,9 +8,9 @@ import { exitCodeOf } from '../exit-code.ts'
 import { FilesLine } from '../files-line.ts'
 import type { CommandText } from '../help/command-text.ts'
 import { isOlderNode, refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
-import { sayUnreplaced } from '../path-notes.ts'
+import { sayUnreplaced } from '../path-warnings.ts'
 import { withProject } from '../project/project-options.ts'
-import { alongText, unsavedText } from '../render/files.ts'
+import { formatUpload, unsavedText } from '../render/files.ts'
 import { sentWarnings } from '../render/index.ts'
 import { endOf } from '../render/task.ts'
 import { duration } from '../render/time.ts'
@@ -145,14 +145,14 @@ export function addSubmit(cli: Cli, program: Command): void {
       const task = await cli.client.submit(request)
       await cli.answer(task, idLine)
       const isUnplaced = task.state === 'failed' && task.node === undefined && task.error !== undefined
-      // For other demands, scripts rely on the exit code 0 of version 0.2.
+      // For other requirements, scripts rely on the exit code 0 of version 0.2.
       if (isUnplaced && reservationOf(request.demand?.resources) !== undefined)
         cli.exitCode = exitCodeOf(task)
       if (cli.json) return
       if (task.state === 'failed') return cli.say(`populi: task ${endOf(task)}\n`)
       const { sent } = task.folder ?? {}
       const remarks = [
-        sent && alongText(sent, request.folder?.inside),
+        sent && formatUpload(sent, request.folder?.inside),
         sent && unsavedText(sent),
         ...(sent ? sentWarnings(sent, request) : []),
         options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
@@ -224,7 +224,7 @@ async function giveUp(cli: Cli, id: TaskId): Promise<void> {
   }
 }
 
-const LOOK_EVERY_MS = 250
+const POLL_EVERY_MS = 250
 
 /** Stays until this machine may sleep, or until the task has to wait for a node. Ctrl-C ends only this, not the task. */
 async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }: TaskView): Promise<void> {
@@ -240,7 +240,7 @@ async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }
     }
     if (pull !== undefined) await line.replace(`${node} is fetching ${pull.image}: ${pull.line}`)
     else if (folder?.moved !== undefined) await line.show(folder.moved, node)
-    await cli.io.pause(LOOK_EVERY_MS)
+    await cli.io.pause(POLL_EVERY_MS)
   }
 }
 
@@ -251,7 +251,7 @@ async function followHandOver(cli: Cli, first: TaskView, request: RunRequest): P
   let task = first
   while (task.source === 'note' && task.needsThisNode !== undefined) {
     if (task.folder?.moved !== undefined) await line.show(task.folder.moved, task.submitter)
-    await cli.io.pause(LOOK_EVERY_MS)
+    await cli.io.pause(POLL_EVERY_MS)
     task = await cli.client.task(task.taskId)
   }
   await line.clear()

@@ -27,7 +27,7 @@ export function addSwitch(cli: Cli, program: Command): void {
       if (name !== undefined && on !== undefined) return turn(cli, { name, on, everywhere, now })
       const view = await asked(cli, undefined)
       const switches = view.switches.filter((one) => one.name === (name ?? one.name))
-      await cli.answer({ ...view, switches }, () => switchesTable(switches, cli.look.paint))
+      await cli.answer({ ...view, switches }, () => switchesTable(switches, cli.display.paint))
     },
   })
   reachOptions(command).argument('[switch]', SWITCH_NAMES.join(', ')).argument('[on|off]', 'its new position')

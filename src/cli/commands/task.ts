@@ -4,8 +4,8 @@ import { localIsoText } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { limitsText, needsText } from '../render/demand.ts'
 import { homeRemarks } from '../render/files.ts'
+import { limitsText, needsText } from '../render/requirements.ts'
 import { type Column, renderFields, renderTable } from '../render/table.ts'
 import {
   earlierText,
@@ -92,9 +92,9 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ),
       ['trace', task.traceparent],
     ],
-    cli.look,
+    cli.display,
   )
-  return whole ? `${fields}\n${renderTable(historyColumns(task), task.history, cli.look)}` : fields
+  return whole ? `${fields}\n${renderTable(historyColumns(task), task.history, cli.display)}` : fields
 }
 
 function sourceText({ source, submitter, node }: TaskDetailView): string {

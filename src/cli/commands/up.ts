@@ -194,7 +194,7 @@ async function announce(cli: Cli, ready: StatusView): Promise<void> {
       ['remote', remoteText(ready)],
       ...(ready.warnings ?? []).map((warning) => ['warning', warning, 'red'] as const),
     ],
-    cli.look,
+    cli.display,
   )
   const where = cli.meshWords
   const next = NEXT_STEPS.map(([words, text]) => {

@@ -19,8 +19,8 @@ interface FoundProject {
 type Place = Pick<CliIo, 'cwd' | 'env' | 'account'>
 
 /**
- * Looks in the current folder and in those above it. The home folder and the root of the file system count only as the current folder,
- * because a forgotten file there would take everything along.
+ * Searches the current folder and those above it. The home folder and the root of the file system count only as the current folder,
+ * because a forgotten file there would upload everything.
  */
 export function findProject(io: Place): FoundProject | undefined {
   const home = homeOf(io)
@@ -57,7 +57,7 @@ export function homeOf({ env }: Pick<Place, 'env'>): string {
   }
 }
 
-/** `undefined` when there is no such file, or when this account may not look. */
+/** `undefined` when there is no such file, or when this account may not read its folder. */
 function ownerOf(path: string): number | undefined {
   try {
     return lstatSync(path).uid

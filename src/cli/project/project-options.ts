@@ -70,12 +70,13 @@ export async function withProject<Options extends TaskFlags>(
 function effectText(
   path: string,
   options: readonly string[],
-  isAlong: boolean,
+  isUploaded: boolean,
   setup: Setup | undefined,
 ): string | undefined {
-  const prepares = isAlong && setup !== undefined ? [`setup = ${shownText(JSON.stringify(setup.run))}`] : []
+  const prepares =
+    isUploaded && setup !== undefined ? [`setup = ${shownText(JSON.stringify(setup.run))}`] : []
   const sets = [...options, ...prepares].join(', ')
-  const does = [isAlong ? 'takes its folder along' : '', sets === '' ? '' : `sets ${sets}`].filter(Boolean)
+  const does = [isUploaded ? 'takes its folder along' : '', sets === '' ? '' : `sets ${sets}`].filter(Boolean)
   return does.length === 0 ? undefined : `${path} ${does.join(' and ')}`
 }
 
@@ -85,9 +86,9 @@ function merge(typed: Partial<TaskFlags>, inFile: Partial<TaskFlags>): Partial<T
   const common = { ...rest, ...typed, projectVariables: { env, envFile, secret } }
   const isAsked = typed.files === true || typed.with !== undefined || typed.keep !== undefined
   const isInFile = files ?? (cwd === undefined || also !== undefined)
-  const isAlong = isAsked || (isInFile && typed.cwd === undefined)
+  const isUploaded = isAsked || (isInFile && typed.cwd === undefined)
   const place = cwd === undefined || isAsked ? {} : { cwd }
-  if (!isAlong) return { ...place, ...common }
+  if (!isUploaded) return { ...place, ...common }
   const paths = { with: [...(also ?? []), ...(typed.with ?? [])], keep: [...keep, ...(typed.keep ?? [])] }
   return { ...place, ...(deletes !== undefined && { delete: deletes }), ...common, files: true, ...paths }
 }

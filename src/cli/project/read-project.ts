@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs'
 import { isAbsolute, relative, resolve, sep } from 'node:path'
 import type { Option } from 'commander'
-import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
 import { nearest, shownText } from '../../base/values/index.ts'
 import { OptionValues } from './option-values.ts'
 
@@ -62,7 +62,11 @@ export class ProjectReader {
       text = readTextFile(this.path, LIMITS.writtenFileBytesMax)
     } catch (cause) {
       if (cause instanceof CodedError) throw cause
-      throw new CodedError('project.unreadable', { path: this.path, reason: fileTrouble(cause) }, { cause })
+      throw new CodedError(
+        'project.unreadable',
+        { path: this.path, reason: describeFileError(cause) },
+        { cause },
+      )
     }
     // A shell would take the carriage returns of Windows as a part of the last word.
     return parseToml(text.replaceAll('\r\n', '\n'), ({ line, got, why, expected }) =>

@@ -11,7 +11,7 @@ export function renderExplanation(cli: Cli, view: ExplanationView): string {
   const changes = rejected
     .toSorted((one, other) => one.conditions.length - other.conditions.length)
     .map(({ node, conditions }) => `  ${node}: ${printable(conditions.join('; '))}\n`)
-  const table = renderTable(COLUMNS, view.nodes, cli.look)
+  const table = renderTable(COLUMNS, view.nodes, cli.display)
   const title = 'What must change for the other nodes:'
   return `${decisionText(view)}\n\n${table}${changes.length === 0 ? '' : `\n${title}\n${changes.join('')}`}`
 }

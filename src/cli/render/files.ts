@@ -2,7 +2,13 @@
 
 import { relative } from 'node:path'
 import { commandLine, LIMITS, SIZE_UNITS, sizeText } from '../../base/index.ts'
-import type { ComeHomeView, FilesMoved, LeftOutView, RunRequest, TaskView } from '../../node/control/index.ts'
+import type {
+  DownloadStateView,
+  FilesMoved,
+  LeftOutView,
+  RunRequest,
+  TaskView,
+} from '../../node/control/index.ts'
 import { printable } from './text.ts'
 import { ago, duration, milliseconds, moment } from './time.ts'
 
@@ -33,13 +39,13 @@ export const countedText = ({ files, bytes }: Size): string => `${count(files)} 
  * Describes the uploaded and the excluded files, so that nobody has to guess why a file is missing on the worker.
  * @param start the user's current subfolder, to which `--with` is relative.
  */
-export function alongText(folder: Size & { leftOut: readonly LeftOutView[] }, start = ''): string {
+export function formatUpload(folder: Size & { leftOut: readonly LeftOutView[] }, start = ''): string {
   const { files, bytes, leftOut } = folder
-  const along = `${count(files)} (${sizeText(bytes)}) ${files === 1 ? 'goes' : 'go'} along`
-  if (leftOut.length === 0) return along
+  const uploaded = `${count(files)} (${sizeText(bytes)}) ${files === 1 ? 'goes' : 'go'} along`
+  if (leftOut.length === 0) return uploaded
   const named = mostMissed(leftOut).map((one) => leftOutText(one, start))
   const more = leftOut.length - named.length
-  return `${along}; left out: ${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+  return `${uploaded}; left out: ${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
 }
 
 /** Users miss large paths most, and machine-specific ones least. */
@@ -164,7 +170,7 @@ export function staysText({ taskId, node, folder }: TaskView, withKept = false):
   return `${namedText(paths)} ${paths.length === 1 ? 'stays' : 'stay'} on ${node} for the next command; \`populi cp ${taskId}:PATH .\` fetches from there`
 }
 
-function conflictRemarks({ beside, moreBeside, refused = [], merged = [] }: ComeHomeView): string[] {
+function conflictRemarks({ beside, moreBeside, refused = [], merged = [] }: DownloadStateView): string[] {
   const collisions = beside.filter(({ isCollision, because }) => isCollision && because !== 'steers')
   const remarks = beside
     .filter((one) => !collisions.includes(one))
@@ -210,7 +216,7 @@ export function homeRemarks(task: TaskView): readonly string[] {
   return home === undefined ? remarks : [...conflictRemarks(home), ...remarks, ...resultRemarks(task, home)]
 }
 
-function resultRemarks(task: TaskView, home: ComeHomeView): string[] {
+function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   const { taskId, endedUnixMs } = task
   // Results that have names have left their worker.
   const node = (task.folder?.isCopy && home.names.length > 0 ? task.submitter : task.node) ?? 'the worker'

@@ -1,11 +1,19 @@
 /** cli/render: the sentences that the page shares with the command line. They run in a browser, so they use nothing of Node.js. */
 
-export { limitsText, needsText } from './demand.ts'
 export { eventSentence } from './event.ts'
-export { alongText, copiedText, homeRemarks, homeText, namedText, sentWarnings, staysText } from './files.ts'
+export {
+  copiedText,
+  formatUpload,
+  homeRemarks,
+  homeText,
+  namedText,
+  sentWarnings,
+  staysText,
+} from './files.ts'
 export { isTroubled, linkText, ordersOf, shortName } from './node.ts'
 export { orderText } from './order.ts'
 export { type Colour, type Paint, paintFor, type Span } from './paint.ts'
+export { limitsText, needsText } from './requirements.ts'
 export { lines } from './switches.ts'
 export { type Column, renderFields, renderTable } from './table.ts'
 export {

@@ -25,7 +25,7 @@ export function linkText(node: NodeView): string | undefined {
   return `${path}${rtt}${link.losesLong === true ? ', loses long messages: MTU?' : ''}`
 }
 
-/** `--json` and `populi events` show what the trouble is. */
+/** `--json` and `populi events` show what the problem is. */
 export const isTroubled = ({ link }: NodeView): boolean =>
   link?.fault !== undefined || link?.downgradedFrom !== undefined || link?.losesLong === true
 

@@ -16,7 +16,7 @@ export const endText = (untilUnixMs: number | undefined): string =>
   untilUnixMs === undefined ? '' : ` until ${moment(untilUnixMs)}`
 
 /** Such as `as a worker`. */
-export const asRole = (role: Role): string => `as ${role === 'admin' ? 'an' : 'a'} ${role}`
+export const formatRole = (role: Role): string => `as ${role === 'admin' ? 'an' : 'a'} ${role}`
 
 /** A machine usually is an admin until it leaves or is expelled. */
 export const isUsual = ({ role, untilUnixMs }: Membership): boolean =>

@@ -1,6 +1,6 @@
 /** Describes tasks for people, in the same words in `run`, `tasks` and `task`. */
 
-import { CodedError, isLimitObstacle, REASONS } from '../../base/index.ts'
+import { CodedError, isLimitBlocker, REASONS } from '../../base/index.ts'
 import type { TaskDetailView, TaskState, TaskView } from '../../node/control/index.ts'
 import { inShell, mayNeedShell } from '../shell-command.ts'
 import { countedText, homeText } from './files.ts'
@@ -63,7 +63,7 @@ export function hintFor(task: TaskView): string | undefined {
     reason === 'out_of_memory' ||
     reason === 'engine_missing' ||
     reason === 'images_missing' ||
-    isLimitObstacle(reason)
+    isLimitBlocker(reason)
   )
     return REASONS[reason].hint
   if (reason !== 'cannot_start') return undefined

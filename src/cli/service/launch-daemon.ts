@@ -70,7 +70,7 @@ export interface Job {
 }
 
 /** @param text the output of `launchctl print`. Lines with more than one tab describe parts of the job. */
-export function jobOf(text: string): Job {
+export function parseJob(text: string): Job {
   const field = (name: string): string | undefined => new RegExp(`^\t${name} = (.*)$`, 'm').exec(text)?.[1]
   const code = Number.parseInt(field('last exit code') ?? '', 10)
   const signal = field('last terminating signal')

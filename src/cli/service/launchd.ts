@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { CodedError, commandLine } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
 import { logOf } from '../detached-node.ts'
-import { dataDirOfPlist, type Job, jobOf, plistText, STOP_TIMEOUT_S } from './launch-daemon.ts'
-import { mustCall, runningNode, type ServiceHost, sudoObstacle } from './service-host.ts'
+import { dataDirOfPlist, type Job, parseJob, plistText, STOP_TIMEOUT_S } from './launch-daemon.ts'
+import { mustCall, readNodePid, type ServiceHost, sudoBlocker } from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 
 const POLL_MS = 200
@@ -44,13 +44,13 @@ export class LaunchdService implements ServiceManager {
     this.unitPath = join(host.unitFolder, `${this.label}.plist`)
   }
 
-  obstacle(): CodedError | undefined {
-    return sudoObstacle(this.host)
+  blocker(): CodedError | undefined {
+    return sudoBlocker(this.host)
   }
 
   async install(dataDir: string): Promise<InstalledService> {
-    const obstacle = this.obstacle()
-    if (obstacle !== undefined) throw obstacle
+    const blocker = this.blocker()
+    if (blocker !== undefined) throw blocker
     await this.check(dataDir)
     const before = await this.installed()
     if (before !== undefined && before.dataDir !== dataDir)
@@ -82,7 +82,7 @@ export class LaunchdService implements ServiceManager {
 
   async stop(): Promise<void> {
     const { dataDir } = await this.present()
-    const pid = await runningNode(this.host, dataDir)
+    const pid = await readNodePid(this.host, dataDir)
     // A node that does not answer would be started again.
     if (pid === undefined || pid !== (await this.job())?.pid) return this.unload()
     await this.host.connect(dataDir).stop()
@@ -97,7 +97,7 @@ export class LaunchdService implements ServiceManager {
 
   /** Whether the daemon's node answers. @throws CodedError `service.node_runs` when another one does. */
   private async isServed(dataDir: string): Promise<boolean> {
-    const pid = await runningNode(this.host, dataDir)
+    const pid = await readNodePid(this.host, dataDir)
     if (pid !== undefined && pid !== (await this.job())?.pid)
       throw new CodedError('service.node_runs', { path: dataDir })
     return pid !== undefined
@@ -157,7 +157,7 @@ export class LaunchdService implements ServiceManager {
   private async stateOf(job: Job | undefined, dataDir: string): Promise<ServiceView['state']> {
     if (job === undefined) return 'stopped'
     if (job.pid !== undefined)
-      return job.pid === (await runningNode(this.host, dataDir).catch(() => undefined))
+      return job.pid === (await readNodePid(this.host, dataDir).catch(() => undefined))
         ? 'running'
         : 'starting'
     if (job.failure !== undefined) return 'restarting'
@@ -167,7 +167,7 @@ export class LaunchdService implements ServiceManager {
   /** `undefined`: it is not loaded. */
   private async job(): Promise<Job | undefined> {
     const { code, stdout } = await this.host.call(['launchctl', 'print', this.target])
-    return code === 0 ? jobOf(stdout) : undefined
+    return code === 0 ? parseJob(stdout) : undefined
   }
 
   private async installed(): Promise<Daemon | undefined> {

@@ -23,14 +23,14 @@ export interface ServiceHost {
   settings(dataDir: string): Promise<{ readonly witness: boolean; readonly stopGraceMs: number }>
 }
 
-export function sudoObstacle({ uid, env }: ServiceHost): CodedError | undefined {
+export function sudoBlocker({ uid, env }: ServiceHost): CodedError | undefined {
   const user = env['SUDO_USER'] || 'root'
   if (uid !== 0 || user === 'root') return undefined
   return new CodedError('service.under_sudo', { user, command: 'populi service install' })
 }
 
 /** The process id of the node that uses the folder. */
-export async function runningNode(host: ServiceHost, dataDir: string): Promise<number | undefined> {
+export async function readNodePid(host: ServiceHost, dataDir: string): Promise<number | undefined> {
   try {
     return (await host.connect(dataDir).status()).pid
   } catch (thrown) {

@@ -6,7 +6,7 @@ import type { CodedError } from '../../base/index.ts'
  */
 export interface ServiceManager {
   /** Why this account cannot have a service on this machine; `undefined` if it can. */
-  obstacle(): CodedError | undefined
+  blocker(): CodedError | undefined
   /**
    * Installs the service for the node in `dataDir` and starts it, or brings an installed service up to date. Resolves
    * when the node is ready.

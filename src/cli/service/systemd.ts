@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, commandLine } from '../../base/index.ts'
-import { mustCall, runningNode, type ServiceHost, sudoObstacle } from './service-host.ts'
+import { mustCall, readNodePid, type ServiceHost, sudoBlocker } from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 import { dataDirOf, type UnitSpec, unitText } from './unit.ts'
 import { SHOW, unitState } from './unit-state.ts'
@@ -16,7 +16,7 @@ const UNIT = 'populi.service'
 
 /** How long the systemd of an account may take to start after lingering was turned on. */
 const MANAGER_START_MS = 15_000
-const LOOK_EVERY_MS = 200
+const POLL_EVERY_MS = 200
 
 export interface SystemdHost extends ServiceHost {
   /** systemd creates this folder when it is the first process of the machine. */
@@ -41,22 +41,22 @@ export class SystemdService implements ServiceManager {
     this.log = commandLine(['journalctl', ...this.scope, '-u', 'populi'])
   }
 
-  obstacle(): CodedError | undefined {
-    const underSudo = sudoObstacle(this.host)
+  blocker(): CodedError | undefined {
+    const underSudo = sudoBlocker(this.host)
     if (underSudo !== undefined || existsSync(this.host.bootedPath)) return underSudo
     return new CodedError('service.impossible', { reason: 'systemd does not run here' })
   }
 
   async install(dataDir: string): Promise<InstalledService> {
-    const obstacle = this.obstacle()
-    if (obstacle !== undefined) throw obstacle
+    const blocker = this.blocker()
+    if (blocker !== undefined) throw blocker
     const settings = await this.host.settings(dataDir)
     const before = await this.installed()
     if (before !== undefined && before.dataDir !== dataDir)
       throw new CodedError('service.other_folder', { path: before.dataDir })
     if (this.kind === 'user') await this.startManager()
     const { state, pid } = await this.state()
-    const running = await runningNode(this.host, dataDir)
+    const running = await readNodePid(this.host, dataDir)
     if (running !== undefined && running !== pid) throw new CodedError('service.node_runs', { path: dataDir })
     const text = unitText({
       ...settings,
@@ -145,12 +145,12 @@ export class SystemdService implements ServiceManager {
   private async startManager(): Promise<void> {
     if (!(await this.isLingering()))
       await this.host.call(['loginctl', 'enable-linger', String(this.host.uid)])
-    for (let waitedMs = 0; ; waitedMs += LOOK_EVERY_MS) {
+    for (let waitedMs = 0; ; waitedMs += POLL_EVERY_MS) {
       const { code, stderr } = await this.host.call(this.command('show-environment'))
       if (code === 0) return
       if (waitedMs >= MANAGER_START_MS)
         throw new CodedError('service.impossible', { reason: `${stderr.trim()} (\`systemctl --user\`)` })
-      await this.host.pause(LOOK_EVERY_MS)
+      await this.host.pause(POLL_EVERY_MS)
     }
   }
 

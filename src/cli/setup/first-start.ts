@@ -3,7 +3,7 @@
  * service. A person is asked; a script says everything with options. A machine that is set up only starts.
  */
 
-import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
@@ -119,20 +119,20 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
     }
   }
   const hasService = options.service !== false && !isDetached
-  const obstacle = hasService ? cli.deps.service.obstacle() : undefined
+  const blocker = hasService ? cli.deps.service.blocker() : undefined
   // The mesh would belong to root, too, so nothing is made.
-  if (obstacle?.code === 'service.under_sudo')
-    throw new CodedError(obstacle.code, { ...obstacle.details, command: 'populi up' })
+  if (blocker?.code === 'service.under_sudo')
+    throw new CodedError(blocker.code, { ...blocker.details, command: 'populi up' })
   const made = await setUp(cli, options, start, isAsked)
   const isFirst = isAsked && made.isFounder
   const tellNext = async (): Promise<void> => {
     if (isFirst) await cli.io.stdout.write(`\n${await nextMachine(cli, true)}`)
   }
   // The log would bury the three words that the person has to read.
-  const isQuiet = isAsked && !isDetached && cli.io.env['POPULI_LOG_LEVEL'] === undefined
+  const logsOnlyErrors = isAsked && !isDetached && cli.io.env['POPULI_LOG_LEVEL'] === undefined
   // populi.toml has these now. As flags they would overrule `populi lend off`, and networks that are allowed later.
   const { lend: _lend, peerOn: _on, memberAddresses: _addresses, ...flagged } = made.settings
-  const settings = isQuiet ? { logLevel: 'error', ...flagged } : flagged
+  const settings = logsOnlyErrors ? { logLevel: 'error', ...flagged } : flagged
   if (!hasService) return foreground(settings, tellNext)
   try {
     return await introduce(cli, made, await cli.deps.service.install(cli.dataDir), isAsked)
@@ -243,7 +243,7 @@ const AGAIN = 'Three words or an invite, or Ctrl-C to stop: '
 /** The invite is still valid after these. */
 const NAME_ERRORS: ReadonlySet<string> = new Set(['enrol.node_id_taken', 'enrol.node_id_not_free_yet'])
 
-/** A file is read at once, because it may lie in the data directory that `--new-key` sets aside. Its error waits until it is needed. */
+/** A file is read at once, because it may lie in the data directory that `--new-key` archives. Its error waits until it is needed. */
 async function readerOf(cli: Cli, source: string): Promise<() => Promise<string>> {
   if (source === '-') return () => readInvite(cli.io)
   const given = readFileOrWords(cli, source)
@@ -259,7 +259,7 @@ async function readFileOrWords(cli: Cli, source: string): Promise<string> {
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
     if ((await import('../../words/index.ts')).looksLikeWords(source)) return source
-    const accepts = `three words, a file with an invite, or - for standard input (${fileTrouble(cause)})`
+    const accepts = `three words, a file with an invite, or - for standard input (${describeFileError(cause)})`
     throw new CodedError('input.invalid', { field: '--join', got: path, accepts }, { cause })
   }
 }

@@ -61,7 +61,7 @@ const keptText = ({ dataDir }: Cli, keys: readonly string[]): string =>
 
 async function findOwnService({ deps, dataDir }: Cli): Promise<ServiceView | undefined> {
   // A container or another machine can share the home folder, and with it the unit.
-  const view = deps.service.obstacle() === undefined ? await deps.service.status() : undefined
+  const view = deps.service.blocker() === undefined ? await deps.service.status() : undefined
   return view?.dataDir === dataDir ? view : undefined
 }
 
@@ -76,7 +76,7 @@ async function settingVariables({ features, io }: Cli): Promise<readonly string[
 export async function warnOfTerminal(cli: Cli, flags: ConfigFlags): Promise<void> {
   if (!isTyped(cli)) return
   const { service } = cli.deps
-  const isPossible = service.obstacle() === undefined
+  const isPossible = service.blocker() === undefined
   const folder = isPossible ? (await service.status())?.dataDir : undefined
   let next = `type ${populi(cli, 'up', '--detach')}`
   if (folder === cli.dataDir) next = `type ${populi(cli, 'up')}`

@@ -2,7 +2,7 @@ import { commandLine } from '../../base/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { bootAdvice } from '../commands/service.ts'
-import { asRole, endText, isUsual, type Membership } from '../render/role.ts'
+import { endText, formatRole, isUsual, type Membership } from '../render/role.ts'
 import type { InstalledService, ServiceView } from '../service/service-manager.ts'
 import { wordsFor, wordsText } from './shown-words.ts'
 
@@ -34,7 +34,7 @@ export async function introduce(
       upText(nodeId, service),
       isUsual(machine)
         ? ''
-        : `It belongs to the mesh ${asRole(machine.role)}${endText(machine.untilUnixMs)}.\n`,
+        : `It belongs to the mesh ${formatRole(machine.role)}${endText(machine.untilUnixMs)}.\n`,
       bootAdvice(cli, service),
       lendingText(cli, remoteExecute),
       next,

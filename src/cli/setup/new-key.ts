@@ -1,6 +1,6 @@
 /**
  * `populi up --new-key`, for a machine whose disk was copied from another one, and for one that leaves its mesh for
- * another: its former data are set aside, and it is set up as a new machine.
+ * another: its former data are archived, and it is set up as a new machine.
  */
 import { CodedError } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
@@ -57,15 +57,15 @@ export async function withNewKey(cli: Cli, setUp: () => Promise<void>): Promise<
   // The service comes first, because it would start the node again.
   if (isServed) await cli.deps.service.stop()
   await stopNode(cli, isServed).catch(ifNotRunning)
-  const aside = await cli.deps.setAside(cli.dataDir)
-  if (aside === undefined) return setUp()
+  const moved = await cli.deps.archiveDataDir(cli.dataDir)
+  if (moved === undefined) return setUp()
   await cli.say(
-    `The former data of this machine are in ${aside.path}. They contain its former key, so delete them when you need nothing of them.\n`,
+    `The former data of this machine are in ${moved.path}. They contain its former key, so delete them when you need nothing of them.\n`,
   )
   try {
     await setUp()
   } catch (thrown) {
-    if (aside.putBack()) await cli.say('This machine is as it was before.\n')
+    if (moved.putBack()) await cli.say('This machine is as it was before.\n')
     if (isServed) await cli.deps.service.restart()
     throw thrown
   }

@@ -5,7 +5,7 @@ import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
 import { duration } from '../render/time.ts'
 
-const LOOK_EVERY_MS = 250
+const POLL_EVERY_MS = 250
 /** A worker may give no tasks, and a witness runs none. */
 const NO_TRIAL: ReadonlySet<string> = new Set(['role.not_allowed', 'node.witness'])
 
@@ -22,7 +22,7 @@ export async function waitUntilReady(cli: Cli, withinMs: number): Promise<Readin
   const until = cli.io.now() + withinMs
   const notReady = (why: string): CodedError => new CodedError('enrol.not_ready', { why })
   for (;;) {
-    const found = await look(cli).catch(messageOf)
+    const found = await read(cli).catch(messageOf)
     if (typeof found !== 'string') {
       const trial =
         found.role !== 'submitter' &&
@@ -38,7 +38,7 @@ export async function waitUntilReady(cli: Cli, withinMs: number): Promise<Readin
       }
     }
     if (cli.io.now() >= until) throw notReady(`after ${duration(withinMs)}, ${found}`)
-    await cli.io.pause(LOOK_EVERY_MS)
+    await cli.io.pause(POLL_EVERY_MS)
   }
 }
 
@@ -48,7 +48,7 @@ function messageOf(thrown: unknown): string {
 }
 
 /** @returns a text while something is missing. */
-async function look({ client }: Cli): Promise<StatusView | string> {
+async function read({ client }: Cli): Promise<StatusView | string> {
   // The leader answers this only after a majority has confirmed it.
   await client.leases()
   const status = await client.status()

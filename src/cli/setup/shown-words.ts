@@ -6,7 +6,7 @@ import { printable } from '../render/text.ts'
 import { duration } from '../render/time.ts'
 
 /** How soon a person sees that the other machine has joined. */
-const LOOK_MS = 1000
+const POLL_MS = 1000
 
 /** `undefined` when the node that runs is older than this program, and knows no words. */
 export async function wordsFor(
@@ -48,7 +48,7 @@ export async function showWords(cli: Cli, invite: string): Promise<void> {
   const release = cli.io.onInterrupt(() => interrupted.resolve('interrupted'))
   try {
     for (let shown = first; ; ) {
-      const cause = await Promise.race([cli.io.pause(LOOK_MS), interrupted.promise])
+      const cause = await Promise.race([cli.io.pause(POLL_MS), interrupted.promise])
       if (cause === 'interrupted') return
       const now = await wordsFor(cli, { invite, isNew: false })
       if (now === undefined || now.ended !== undefined) return await cli.say(now ? endText(now) : '')

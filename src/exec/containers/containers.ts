@@ -54,7 +54,7 @@ export class Containers {
     return this.search().engine
   }
 
-  /** Call this after the guardian's start. @returns the leftovers, which are quiet only when the containers that they have started are too. */
+  /** Call this after the guardian's start. @returns the leftovers, which are terminated only when the containers that they have started are too. */
   async start(leftovers: readonly Leftover[]): Promise<readonly Leftover[]> {
     const {
       guardian: { directory, owner },

@@ -27,8 +27,8 @@ interface SharedPull {
 
 export class Images {
   /** Why the engine does not work. It is asked again until it does. */
-  trouble: CodedError | undefined
-  onTrouble: (() => void) | undefined
+  problem: CodedError | undefined
+  onProblem: (() => void) | undefined
   private recheck: NodeJS.Timeout | undefined
   private readonly init: ImagesInit
   private readonly pulls = new Map<string, SharedPull>()
@@ -63,13 +63,13 @@ export class Images {
     if (/reference format|must be lowercase/.test(stderr)) throw pullFailure({ engine: name, image }, stderr)
     const failure = new CodedError('container.engine_failed', { engine: name, said: causeIn(stderr) })
     // The fault may be that of this one name, which must not close the machine for all tasks.
-    if (!(await this.works())) this.note(failure)
+    if (!(await this.works())) this.setProblem(failure)
     throw failure
   }
 
   stop(): void {
     clearTimeout(this.recheck)
-    this.onTrouble = undefined
+    this.onProblem = undefined
   }
 
   private async works(): Promise<boolean> {
@@ -77,12 +77,12 @@ export class Images {
     return path === undefined || (await this.init.call([path, 'ps', '--quiet'], LIMITS.engineEndMsMax)).isOk
   }
 
-  private note(trouble: CodedError | undefined): void {
-    this.trouble = trouble
-    this.onTrouble?.()
+  private setProblem(problem: CodedError | undefined): void {
+    this.problem = problem
+    this.onProblem?.()
     clearTimeout(this.recheck)
-    if (trouble === undefined || this.onTrouble === undefined) return
-    const again = async (): Promise<void> => this.note((await this.works()) ? undefined : trouble)
+    if (problem === undefined || this.onProblem === undefined) return
+    const again = async (): Promise<void> => this.setProblem((await this.works()) ? undefined : problem)
     this.recheck = setTimeout(() => void again(), LIMITS.engineCheckMsMin).unref()
   }
 

@@ -11,7 +11,7 @@ import { ENGINE_NAMES, type Engine, type EngineCall } from './engine.ts'
 import { causeIn } from './engine-output.ts'
 import { closeGate, containersFolder, folderOf, NODE_LABEL, namesIn } from './places.ts'
 
-const noteSchema = z.object({
+const markerSchema = z.object({
   engine: z.object({ name: z.enum(ENGINE_NAMES), path: z.string() }),
   folders: z.array(z.string()),
 })
@@ -40,19 +40,19 @@ export class Removal {
   }
 
   /** Call this before the container is created. */
-  note(name: string, engine: Engine, folders: readonly TaskFolder[]): void {
+  track(name: string, engine: Engine, folders: readonly TaskFolder[]): void {
     const own = folders.flatMap(({ path, isNamedPath }) => (isNamedPath ? [] : path))
-    writeFileSync(this.notePath(name), JSON.stringify({ engine, folders: own }))
+    writeFileSync(this.markerPath(name), JSON.stringify({ engine, folders: own }))
   }
 
   /** With rootless podman, `tar` or `chown` in a container gives files to users that the account can neither read nor delete. */
   async repairOwners(name: string): Promise<void> {
-    const note = this.read(name)
-    const folders = note?.folders.filter((path) => existsSync(path)) ?? []
-    if (note?.engine.name !== 'podman' || process.getuid?.() === 0 || folders.length === 0) return
+    const track = this.read(name)
+    const folders = track?.folders.filter((path) => existsSync(path)) ?? []
+    if (track?.engine.name !== 'podman' || process.getuid?.() === 0 || folders.length === 0) return
     const strange = ['-xdev', '(', '!', '-uid', '0', '-o', '!', '-gid', '0', ')']
     const argv = [
-      note.engine.path,
+      track.engine.path,
       'unshare',
       'find',
       ...folders,
@@ -140,16 +140,16 @@ export class Removal {
     }
   }
 
-  /** Without a whole note, no container was created. */
-  private read(name: string): z.output<typeof noteSchema> | undefined {
+  /** Without a whole record, no container was created. */
+  private read(name: string): z.output<typeof markerSchema> | undefined {
     try {
-      return noteSchema.parse(JSON.parse(readFileSync(this.notePath(name), 'utf8')))
+      return markerSchema.parse(JSON.parse(readFileSync(this.markerPath(name), 'utf8')))
     } catch {
       return undefined
     }
   }
 
-  private notePath(name: string): string {
+  private markerPath(name: string): string {
     return join(folderOf(this.init.directory, name), 'note.json')
   }
 }

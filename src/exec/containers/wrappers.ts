@@ -1,6 +1,6 @@
 /**
  * Containers that a command starts itself, with `docker run` or `podman run`. They belong to the engine, and would outlive the command.
- * So scripts with these names come first in its `PATH`. They label the container, and leave a note that says how to reach the engine.
+ * So scripts with these names come first in its `PATH`. They label the container, and leave a record that says how to reach the engine.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,12 +9,12 @@ import { ENGINE_NAMES, type EngineCall, programIn } from './engine.ts'
 import { EXECUTION_LABEL, namesIn } from './places.ts'
 
 export const wrappersFolder = (directory: string): string => join(directory, 'bin')
-const notesFolder = (directory: string): string => join(directory, 'started')
+const stateFolder = (directory: string): string => join(directory, 'started')
 
 /** Tells `run` from `create`. */
 const VERB_LABEL = 'populi.verb'
-/** A note that lacks it was cut short, before the engine was called. */
-const NOTE_END = 'end'
+/** A record that lacks it was cut short, before the engine was called. */
+const NOTICE_END = 'end'
 const ROUNDS_MAX = 4
 
 /** They choose the engine's daemon or storage. */
@@ -63,10 +63,10 @@ write() {
   printf '%s\\0' "$@"
 }
 notes=\${here%/*}/started/$POPULI_EXECUTION_ID
-note=$notes/${name}-$(with_options write ${NOTE_END} "$@" | cksum | tr ' ' -)
+note=$notes/${name}-$(with_options write ${NOTICE_END} "$@" | cksum | tr ' ' -)
 # An engine that is out of reach starts nothing, and could not confirm an end either.
 if [ ! -s "$note" ] && with_options command version "$@" </dev/null >/dev/null 2>&1; then
-  mkdir -p "$notes" && with_options write ${NOTE_END} "$@" >"$note" || exit 125
+  mkdir -p "$notes" && with_options write ${NOTICE_END} "$@" >"$note" || exit 125
 fi
 
 n=0
@@ -104,7 +104,7 @@ export class StartedContainers {
   private readonly call: EngineCall
 
   constructor(directory: string, owner: string, call: EngineCall) {
-    this.folder = notesFolder(directory)
+    this.folder = stateFolder(directory)
     this.owner = owner
     this.call = call
   }
@@ -123,7 +123,7 @@ export class StartedContainers {
     const ends = namesIn(folder).map((file) => {
       const words = readFileSync(join(folder, file), 'utf8').split('\0').slice(0, -1)
       return (
-        words.pop() !== NOTE_END || this.stopAt(['env', ...words], executionId, file.startsWith('docker'))
+        words.pop() !== NOTICE_END || this.stopAt(['env', ...words], executionId, file.startsWith('docker'))
       )
     })
     return (await Promise.all(ends)).every(Boolean)

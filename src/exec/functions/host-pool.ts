@@ -17,7 +17,7 @@ interface Waiting {
 
 /**
  * The function hosts of a node: one for each concurrent call, at most `LIMITS.functionHostsMax`. Further calls wait in
- * the order of arrival. An idle host of another function is ended to make room for them.
+ * the order of arrival. An idle host of another function is ended to make space for them.
  */
 export class HostPool {
   private readonly init: HostPoolInit
@@ -42,7 +42,7 @@ export class HostPool {
     return call
   }
 
-  /** Assigns waiting calls to hosts, as far as there is room. */
+  /** Assigns waiting calls to hosts, as far as there is capacity. */
   private serve(): void {
     this.waiting = this.waiting.filter(({ module, call }) => !call.isOver && !this.place(module, call))
   }

@@ -63,7 +63,7 @@ export const ARTIFACT_CALLS = {
     input: z.object({ name: text }),
     output: logEventSchema as z.ZodType<LogEvent>,
     atWorker: true,
-    about: (_, id) => ({ what: `an artifact of task ${id}`, look: `populi artifacts ${id}` }),
+    about: (_, id) => ({ what: `an artifact of task ${id}`, nextCommand: `populi artifacts ${id}` }),
     audit: NO_AUDIT,
   }),
 }

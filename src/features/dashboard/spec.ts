@@ -93,7 +93,7 @@ export interface TaskCurve {
   readonly name: string
   readonly curve: Curve | undefined
   /** Why the curve is incomplete or missing. */
-  readonly note: string | undefined
+  readonly notice: string | undefined
 }
 
 /** The calls of the page. Each is a POST to `api/NAME`. */

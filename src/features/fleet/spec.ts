@@ -53,7 +53,7 @@ export const returnSchema = z.object({
   /** Tasks that were unfinished at its return, and those of them that have started exactly once. */
   kept: count,
   startedOnce: count,
-  troubles: z.array(fleetText).max(LIMITS.absenceTroublesMax).readonly(),
+  troubles: z.array(fleetText).max(LIMITS.absenceProblemsMax).readonly(),
 })
 export type ReturnReport = z.infer<typeof returnSchema>
 

@@ -28,8 +28,8 @@ const forwardRequestSchema = z.object({
 export type ForwardRequest = z.infer<typeof forwardRequestSchema>
 
 /** Why a connection to the forwarded port has failed. The forward stays open. */
-const TROUBLES = ['nothing_listens', 'unreachable', 'too_many_connections', 'task_not_running'] as const
-export type ForwardTrouble = (typeof TROUBLES)[number]
+const PROBLEMS = ['nothing_listens', 'unreachable', 'too_many_connections', 'task_not_running'] as const
+export type ForwardProblem = (typeof PROBLEMS)[number]
 
 const where = { node: absent(nodeIdField), port }
 
@@ -43,7 +43,7 @@ const forwardNoticeSchema = z.discriminatedUnion('type', [
     socket: absent(text),
   }),
   /** Reported once, until a connection succeeds again. */
-  z.object({ type: z.literal('trouble'), ...where, reason: z.enum(TROUBLES) }),
+  z.object({ type: z.literal('trouble'), ...where, reason: z.enum(PROBLEMS) }),
   /** The task has ended, and with it the forward. */
   z.object({ type: z.literal('task_ended'), taskId: taskIdField }),
 ])

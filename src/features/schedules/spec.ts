@@ -177,7 +177,7 @@ export const SCHEDULE_CALLS = {
     roles: ADMIN,
     input: scheduleLogRequestSchema,
     output: logEventSchema as z.ZodType<LogEvent>,
-    about: (_, { name }) => ({ what: 'the output of the run', look: `populi schedule logs ${name}` }),
+    about: (_, { name }) => ({ what: 'the output of the run', nextCommand: `populi schedule logs ${name}` }),
     audit: NO_AUDIT,
   }),
 }

@@ -128,7 +128,7 @@ async function ask(what: keyof typeof MAC_ARGUMENTS, given: string | undefined):
 }
 
 async function askSocket(what: string, socketPath: string): Promise<string> {
-  const signal = AbortSignal.timeout(LIMITS.machineLookMsMax)
+  const signal = AbortSignal.timeout(LIMITS.machineProbeMsMax)
   const call = process
     .getBuiltinModule('node:http')
     .request({ socketPath, path: `/localapi/v0/${what}`, headers: { host: HOST }, signal, agent: false })
@@ -145,6 +145,6 @@ async function askSocket(what: string, socketPath: string): Promise<string> {
 function askApp(what: keyof typeof MAC_ARGUMENTS): Promise<string> {
   // Without the variable, the program opens its window when it has no terminal.
   const env = { ...process.env, TAILSCALE_BE_CLI: '1' }
-  const options = { env, timeout: LIMITS.machineLookMsMax, maxBuffer: LIMITS.tailscaleAnswerCharsMax }
+  const options = { env, timeout: LIMITS.machineProbeMsMax, maxBuffer: LIMITS.tailscaleAnswerCharsMax }
   return new Promise((resolve) => execFile(MAC_APP, MAC_ARGUMENTS[what], options, (_, out) => resolve(out)))
 }

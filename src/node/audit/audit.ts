@@ -18,7 +18,7 @@ export class Audit {
   constructor(events: Pick<EventLog, 'record' | 'listen'>, self: NodeId) {
     this.events = events
     this.self = self
-    events.listen((event) => this.noteOtherMachine(event))
+    events.listen((event) => this.recordOtherMachine(event))
   }
 
   /** By action, since the start of the node. */
@@ -51,7 +51,7 @@ export class Audit {
   }
 
   /** Orders and files of other machines have events of their own, which name the machine. */
-  private noteOtherMachine({ type, node, reason = '', detail }: NodeEvent): void {
+  private recordOtherMachine({ type, node, reason = '', detail }: NodeEvent): void {
     if (type === 'admin:order_accepted' && detail['by'] !== this.self) {
       const action = orderAction(reason, detail['on'] === true)
       this.record({ who: `machine ${detail['by']}`, action, subject: node ?? '' })

@@ -60,8 +60,8 @@ interface AuthorityClientInit {
   readonly random: Random
   /** The leader as this node's own Raft core knows it. */
   readonly knownLeader: () => PeerId | undefined
-  /** As `AuthorityDriver.leaderNews`. */
-  readonly leaderNews: (notLeader: PeerId | undefined, timeoutMs: number) => Promise<void>
+  /** As `AuthorityDriver.leaderUpdate`. */
+  readonly leaderUpdate: (notLeader: PeerId | undefined, timeoutMs: number) => Promise<void>
   /** `undefined`: this peer never leads. */
   readonly answerHere?: AnswerHere
   /** Only peers that follow the log know who leads. Absent where all do. */
@@ -236,10 +236,10 @@ export class AuthorityClient {
 
   /** Waits until another leader is known here, or for a while that differs between nodes. */
   private pause(failed: PeerId | undefined): Promise<void> {
-    const { random, scheduler, leaderNews } = this.init
+    const { random, scheduler, leaderUpdate } = this.init
     const pauseMs = random.integer(PAUSE_MS_MIN, PAUSE_MS_MAX)
     const waited = sleep(scheduler, pauseMs)
-    return Promise.race([waited, leaderNews(failed, pauseMs)])
+    return Promise.race([waited, leaderUpdate(failed, pauseMs)])
   }
 }
 

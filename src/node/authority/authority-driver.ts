@@ -103,9 +103,9 @@ export class AuthorityDriver {
    * Resolves when another leader than `notLeader` is known, or after `timeoutMs`. A caller that asks during an
    * election therefore hears of its end, and need not ask again and again.
    */
-  leaderNews(notLeader: PeerId | undefined, timeoutMs: number): Promise<void> {
+  leaderUpdate(notLeader: PeerId | undefined, timeoutMs: number): Promise<void> {
     if (this.leaderWaits.size >= LIMITS.leaderWaitsMax) return Promise.resolve()
-    const waitMs = this.isNews(notLeader) ? Math.min(timeoutMs, KNOWN_LEADER_MS) : timeoutMs
+    const waitMs = this.isUpdate(notLeader) ? Math.min(timeoutMs, KNOWN_LEADER_MS) : timeoutMs
     return new Promise((resolve) => {
       const end = (): void => {
         cancel()
@@ -218,14 +218,14 @@ export class AuthorityDriver {
           : 'this node is too old for the replicated log, so it applies no more entries until populi is updated here',
       )
     const pending = this.pending.get(entry.index)
-    if (this.governing !== undefined) for (const event of events) this.note(event, pending?.proposedAt)
+    if (this.governing !== undefined) for (const event of events) this.track(event, pending?.proposedAt)
     this.pending.delete(entry.index)
     if (pending?.term === entry.term) pending.resolve(answer)
     else pending?.reject(new CodedError('authority.dropped'))
     return events
   }
 
-  private note(event: AuthorityEvent, proposedAt: BootMs | undefined): void {
+  private track(event: AuthorityEvent, proposedAt: BootMs | undefined): void {
     if (event.type === 'lease-ended') this.expiry.forget(event.lease.leaseId)
     if (event.type === 'lease-granted' || event.type === 'lease-renewed') {
       const isOfClient = event.lease.client !== undefined && proposedAt !== undefined
@@ -249,10 +249,10 @@ export class AuthorityDriver {
       this.init.logger.info({ term }, 'this node is not the leader of the lease authority any more')
     }
     if (role !== 'leader') this.dropPending()
-    for (const { notLeader, end } of this.leaderWaits) if (this.isNews(notLeader)) end()
+    for (const { notLeader, end } of this.leaderWaits) if (this.isUpdate(notLeader)) end()
   }
 
-  private isNews(notLeader: PeerId | undefined): boolean {
+  private isUpdate(notLeader: PeerId | undefined): boolean {
     const { leader } = this
     return leader !== undefined && leader !== notLeader
   }

@@ -67,7 +67,7 @@ export class AuthorityForwarding {
       const waiting = this.waiting.get(leader) ?? []
       this.waiting.set(leader, waiting)
       waiting.push({ request, bytes, timeoutMs, resolve, reject })
-      this.lookSoon()
+      this.pollSoon()
     })
   }
 
@@ -80,17 +80,17 @@ export class AuthorityForwarding {
     return leader === this.self && this.answerHere !== undefined
   }
 
-  /** Looks again after everything that has already arrived was handled. */
-  private lookSoon(): void {
+  /** Checks again after everything that has already arrived was handled. */
+  private pollSoon(): void {
     if (this.isLooking) return
     this.isLooking = true
     this.scheduler.after(0, () => {
       this.isLooking = false
-      this.look()
+      this.poll()
     })
   }
 
-  private look(): void {
+  private poll(): void {
     let count = 0
     for (const waiting of this.waiting.values()) count += waiting.length
     if (count === 0) return
@@ -137,7 +137,7 @@ export class AuthorityForwarding {
       for (const one of batch) one.reject(toCodedError(thrown))
     } finally {
       this.unanswered -= batch.length
-      if (this.waiting.size > 0) this.lookSoon()
+      if (this.waiting.size > 0) this.pollSoon()
     }
   }
 

@@ -67,7 +67,7 @@ export function serveAuthority(
     }
     const refusal = init.rights.refusal(from, ROLE_TABLE.command[command.type])
     if (refusal !== undefined) throw refusal
-    if (driver.leader === undefined) await driver.leaderNews(undefined, LEADER_TIMEOUT_MS)
+    if (driver.leader === undefined) await driver.leaderUpdate(undefined, LEADER_TIMEOUT_MS)
     if (core.role !== 'leader') return redirect()
     init.refuseOutdated(from)
     init.refuseBarred(from, command)

@@ -52,7 +52,7 @@ interface AutopilotDriverInit extends Pick<LeaderPlaceInit, 'rpc' | 'member'> {
  */
 export const AUTOPILOT_TICK_MS = 500
 /** Between two attempts to transfer leadership because of an admin order. */
-const STAND_ASIDE_EVERY_MS = 5000
+const STEP_DOWN_EVERY_MS = 5000
 
 export class AutopilotDriver {
   private readonly init: AutopilotDriverInit
@@ -62,7 +62,7 @@ export class AutopilotDriver {
   /** Peers that are being removed. Nothing else is changed meanwhile. */
   private readonly leaving = new Set<PeerId>()
   private plan: VoterPlan | undefined
-  private standAsideFrom = 0
+  private nextStepDownAt = 0
 
   constructor(init: AutopilotDriverInit) {
     this.init = init
@@ -82,7 +82,7 @@ export class AutopilotDriver {
     this.init.duties()
     this.observePeers()
     if (this.leaving.size > 0) return
-    this.standAside()
+    this.stepDownIfBarred()
     this.plan = planVoters(this.view(), this.init.clock.now(), this.init.options)
     this.carryOut(this.plan)
     if (this.plan.type === 'none') this.moveNearer()
@@ -126,19 +126,19 @@ export class AutopilotDriver {
   /**
    * A leader that is being drained, was quarantined or has a wrong clock transfers leadership to a voter that is fit to lead.
    */
-  private standAside(): void {
+  private stepDownIfBarred(): void {
     const { core, clock, isBarred } = this.init
     const now = clock.now()
-    if (now < this.standAsideFrom || !isBarred(core.status.self)) return
+    if (now < this.nextStepDownAt || !isBarred(core.status.self)) return
     // Nothing can be proposed during a transfer, so a failed one must not be repeated at once.
-    this.standAsideFrom = now + STAND_ASIDE_EVERY_MS
+    this.nextStepDownAt = now + STEP_DOWN_EVERY_MS
     const heirs = this.heirs().filter((peer) => !isBarred(peer))
     this.transfer(heirs, 'an admin order keeps new work from this node, or its clock is wrong')
   }
 
   /** A leader that is far from most voters transfers leadership to one that is near them. */
   private moveNearer(): void {
-    const heir = this.place.look((peer) => this.mayTakeOver(peer))
+    const heir = this.place.poll((peer) => this.mayTakeOver(peer))
     if (heir !== undefined && this.isFinal && this.mayTakeOver(heir))
       this.transfer([heir], 'most voters are nearer to it')
   }

@@ -1,6 +1,6 @@
 /**
  * Nodes remember the state of each other's disks (ADR 0027). This file connects the
- * questions to peers (`introductions.ts`), the memory of peers (`peer-lives.ts`) and the return after a loss
+ * questions to peers (`introductions.ts`), the memory of peers (`peer-generations.ts`) and the return after a loss
  * (`rejoining.ts`).
  */
 import type { Clock, Logger } from '../../base/index.ts'
@@ -11,8 +11,8 @@ import type { NodeStores, RejoinReason } from '../../store/index.ts'
 import type { NodeView } from '../control/index.ts'
 import type { EventSources } from '../events/event-sources.ts'
 import type { Identity } from '../identity/identity-file.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
-import type { RosterBook } from '../members/roster-book.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { AuthorityClient } from './authority-client.ts'
@@ -20,7 +20,7 @@ import type { AuthorityDriver } from './authority-driver.ts'
 import { type DiskOfMember, type DiskWarning, diskWarnings, rejoinReasonOf } from './disk-warnings.ts'
 import type { FeatureGate } from './feature-gate.ts'
 import { type Double, Introductions } from './introductions.ts'
-import { DOUBLE_SHOWN_MS, type DoubledPeer, PeerLives } from './peer-lives.ts'
+import { DOUBLE_SHOWN_MS, type DoubledPeer, PeerGenerations } from './peer-generations.ts'
 import type { RaftDriver } from './raft-driver.ts'
 import { Rejoining } from './rejoining.ts'
 
@@ -47,13 +47,13 @@ interface DiskHistoryInit {
   readonly random: Random
   readonly logger: Logger
   readonly life: number
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly ownRecord: (runningTasks: number) => NodeRecord
   readonly fatal: (error: CodedError) => void
 }
 
 export class DiskHistory {
-  readonly lives: PeerLives
+  readonly lives: PeerGenerations
   private readonly init: DiskHistoryInit
   private readonly introductions: Introductions
   private readonly rejoining: Rejoining
@@ -68,11 +68,11 @@ export class DiskHistory {
 
   constructor(init: DiskHistoryInit, parts: DiskHistoryParts) {
     this.init = init
-    const { stores, fatal, book } = init
+    const { stores, fatal, registry } = init
     const { core, events, rpc, features } = parts
     const logger = init.logger.child({ room: 'disk' })
     this.parts = parts
-    this.lives = new PeerLives({
+    this.lives = new PeerGenerations({
       ...{ ...init, rpc, logger, core, meta: stores.meta },
       version: () => features.own,
       onDoubled: (doubled) => events.doubled(doubled.peer, doubled.addresses),
@@ -91,7 +91,7 @@ export class DiskHistory {
       logger,
       introductions: this.introductions,
       fatal,
-      book,
+      registry,
     })
   }
 

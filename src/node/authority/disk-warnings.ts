@@ -6,7 +6,7 @@ import type { NodeId, PeerId } from '../../base/index.ts'
 import type { MemberView } from '../../membership/index.ts'
 import type { RejoinReason } from '../../store/index.ts'
 import type { Double } from './introductions.ts'
-import type { DoubledPeer } from './peer-lives.ts'
+import type { DoubledPeer } from './peer-generations.ts'
 
 export interface DiskOfMember {
   readonly peer: PeerId

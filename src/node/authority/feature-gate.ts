@@ -18,15 +18,15 @@ import { CodedError, optionFeature, type PeerId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { Entry, RaftCore } from '../../raft/index.ts'
 import type { NodeView } from '../control/index.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
-import type { RosterBook } from '../members/roster-book.ts'
 import type { VersionFacts } from './introduction-messages.ts'
 
 interface FeatureGateInit {
   readonly identity: { readonly peerId: PeerId }
   readonly features?: LogFeatures
-  readonly book: Pick<RosterBook, 'nameOf'>
+  readonly registry: Pick<MemberRegistry, 'nameOf'>
 }
 
 /** Parts of the node that are created after the gate. */
@@ -34,13 +34,13 @@ interface Mesh {
   readonly core: Pick<RaftCore, 'status'>
   readonly authority: { readonly machine: AuthorityStateMachine }
   readonly membership: Pick<MembershipDriver, 'member'>
-  readonly orders: Pick<OrdersDriver, 'standing'>
+  readonly orders: Pick<OrdersDriver, 'adminState'>
 }
 
 export class FeatureGate {
   private readonly features: LogFeatures
   private readonly self: PeerId
-  private readonly book: FeatureGateInit['book']
+  private readonly registry: FeatureGateInit['registry']
   private readonly mesh: Mesh
   /** The versions that connected peers have reported. */
   private readonly reported = new Map<PeerId, VersionFacts & { readonly known: ReadonlySet<string> }>()
@@ -48,7 +48,7 @@ export class FeatureGate {
   constructor(init: FeatureGateInit, mesh: Mesh) {
     this.features = init.features ?? LOG_FEATURES
     this.self = init.identity.peerId
-    this.book = init.book
+    this.registry = init.registry
     this.mesh = mesh
   }
 
@@ -94,7 +94,7 @@ export class FeatureGate {
     if (lacking.length > 0) throw this.featureOff(feature, lacking)
   }
 
-  /** Like `refuseUnlessKnown`, but a machine that has not told its version is no obstacle. */
+  /** Like `refuseUnlessKnown`, but a machine that has not told its version is no blocker. */
   refuseIfLacked(feature: string, among: readonly PeerId[] = this.machines(), shownAs = feature): void {
     const lacking = among.filter((peer) => this.lacks(peer, feature))
     if (lacking.length > 0) throw this.featureOff(shownAs, lacking)
@@ -181,7 +181,7 @@ export class FeatureGate {
     const { configuration } = core.status
     const admitted = authority.machine.roster().map(({ peer }) => peer)
     const all = new Set([this.self, ...admitted, ...configuration.voters, ...configuration.learners])
-    return [...all].filter((peer) => !this.mesh.orders.standing(peer).isRetired)
+    return [...all].filter((peer) => !this.mesh.orders.adminState(peer).isRetired)
   }
 
   private lacking(feature: string): readonly PeerId[] {
@@ -198,13 +198,13 @@ export class FeatureGate {
     const { record, status } = this.mesh.membership.member(peer) ?? {}
     const version = record === undefined ? 'version unknown' : `populi ${record.version}`
     const isThere = status === 'alive' || status === 'suspect'
-    return `${this.book.nameOf(peer)} (${version}${isThere ? '' : ', off'})`
+    return `${this.registry.nameOf(peer)} (${version}${isThere ? '' : ', off'})`
   }
 
   private outdated(peer: PeerId, missing: readonly string[]): CodedError {
     const version = this.recordOf(peer)?.version ?? 'of an unknown version'
     return new CodedError('node.outdated', {
-      node: this.book.nameOf(peer),
+      node: this.registry.nameOf(peer),
       version,
       features: missing.join(', '),
     })

@@ -1,4 +1,4 @@
-/** The messages that two nodes exchange before they use Raft: see `introductions.ts` and `peer-lives.ts`. */
+/** The messages that two nodes exchange before they use Raft: see `introductions.ts` and `peer-generations.ts`. */
 
 import { z } from 'zod'
 import { decode, encode, LIMITS, logIndex, term } from '../../base/index.ts'

@@ -28,12 +28,12 @@ const ANSWER_MS = 1000
  * Another process with this identity was there a moment ago. This is the pause between two questions whether it still
  * is.
  */
-const SUCCESSION_LOOK_MS = 1000
+const SUCCESSION_POLL_MS = 1000
 /** The other process takes this node's connections away, so the next answer may be late. */
 const SUCCESSION_MS = 4000
 /** Machines at home are connected within a second. */
 const FIRST_MEETING_MS = 2000
-/** Enough for the peer's waiting time (`peer-lives.ts`) and some answers that went to the other process. */
+/** Enough for the peer's waiting time (`peer-generations.ts`) and some answers that went to the other process. */
 const TRIES = 8
 
 const VERSION_0_1: VersionFacts = { knows: [], uses: [] }
@@ -141,7 +141,7 @@ export class Introductions {
       if (answer.double !== undefined) this.init.onDouble(peer, answer.double)
       if (!answer.isSucceeding) return this.compare(peer, answer)
       this.succeedsUntil = this.init.clock.now() + SUCCESSION_MS
-      await sleep(this.init.scheduler, SUCCESSION_LOOK_MS)
+      await sleep(this.init.scheduler, SUCCESSION_POLL_MS)
     }
   }
 

@@ -47,7 +47,7 @@ export class LeaderPlace {
    * The voter that should lead instead of this node, among those that may. Called often while this node leads; each
    * result is returned once.
    */
-  look(mayLead: (peer: PeerId) => boolean): PeerId | undefined {
+  poll(mayLead: (peer: PeerId) => boolean): PeerId | undefined {
     const now = this.init.clock.now()
     if (now - this.askedAt >= ASK_EVERY_MS) {
       // This node has not led in between.

@@ -6,7 +6,7 @@ import { type CodedError, type Logger, type PeerId, type Term, term, toCodedErro
 import { baseOf, isSoleVoter, type Pledge, type RaftCore } from '../../raft/index.ts'
 import type { NodeStores, RejoinReason } from '../../store/index.ts'
 import type { EventSources } from '../events/event-sources.ts'
-import type { RosterBook } from '../members/roster-book.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import type { AuthorityClient } from './authority-client.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
 import type { Introductions } from './introductions.ts'
@@ -25,7 +25,7 @@ interface RejoiningInit {
   readonly client: Pick<AuthorityClient, 'rejoin'>
   readonly authority: Pick<AuthorityDriver, 'machine' | 'save'>
   readonly introductions: Pick<Introductions, 'beganAnew' | 'firstMeetings'>
-  readonly book: Pick<RosterBook, 'list'>
+  readonly registry: Pick<MemberRegistry, 'list'>
   readonly events: Pick<EventSources, 'rejoining' | 'rejoined'>
   readonly fatal: (error: CodedError) => void
 }
@@ -75,9 +75,9 @@ export class Rejoining {
    * can tell, so the machine first waits for peers to connect.
    */
   private startWhenMet(): void {
-    const { core, raft, book, introductions } = this.init
+    const { core, raft, registry, introductions } = this.init
     const { self, configuration } = core.status
-    if (!isSoleVoter(configuration, self) || book.list().length < 2) return raft.start()
+    if (!isSoleVoter(configuration, self) || registry.list().length < 2) return raft.start()
     void introductions.firstMeetings().then(() => {
       if (!this.isUnderWay && !this.isStopped) raft.start()
     })

@@ -28,7 +28,7 @@ import { BEGIN_TAKEOVER, type CopyState, INSPECT_COPY, type Order } from './take
 const ANSWER_MS = 1000
 /** The new leader writes its whole state to disk first. */
 const LEAD_MS = 15_000
-const LOOK_MS = 20
+const POLL_MS = 20
 const NO_COPY = {
   ...{ isUsable: false, isStopped: false, contactAgoMs: 0, voters: [] },
   ...{ lastTerm: term(0), lastIndex: logIndex(0) },
@@ -55,7 +55,7 @@ interface Mesh {
   readonly rpc: Rpc
   readonly disks: Pick<DiskHistory, 'reason'>
   readonly membership: Pick<MembershipDriver, 'members'>
-  readonly orders: Pick<OrdersDriver, 'isOut' | 'standing'>
+  readonly orders: Pick<OrdersDriver, 'isOut' | 'adminState'>
   readonly submitter: { isNew(key: ScopeKey): boolean }
 }
 
@@ -91,7 +91,7 @@ export class Takeovers {
     if (this.hasLeader(without)) return undefined
     const others = this.others(without)
     const asked = [this.init.transport.self, ...others]
-    const answers = await Promise.all(asked.map((peer) => this.look(peer, without)))
+    const answers = await Promise.all(asked.map((peer) => this.poll(peer, without)))
     const copies = answers.flatMap((copy, at) => {
       const peer = asked[at]
       return copy === undefined || peer === undefined ? [] : [{ ...copy, peer }]
@@ -132,12 +132,12 @@ export class Takeovers {
     return membership
       .members()
       .filter(({ self, peer }) => !self && !without.includes(peer) && !orders.isOut(peer))
-      .filter(({ peer }) => !orders.standing(peer).isRetired)
+      .filter(({ peer }) => !orders.adminState(peer).isRetired)
       .map(({ peer }) => peer)
   }
 
   /** `undefined`: the node did not answer. */
-  private async look(peer: PeerId, without: readonly PeerId[]): Promise<CopyState | undefined> {
+  private async poll(peer: PeerId, without: readonly PeerId[]): Promise<CopyState | undefined> {
     try {
       return await this.mesh.rpc.request(peer, INSPECT_COPY, { without }, ANSWER_MS)
     } catch (thrown) {
@@ -233,7 +233,7 @@ export class Takeovers {
     const end = clock.now() + LEAD_MS
     while (!isSo()) {
       if (clock.now() >= end) throw new CodedError('operation.timeout', { what: 'the takeover', ms: LEAD_MS })
-      await sleep(scheduler, LOOK_MS)
+      await sleep(scheduler, POLL_MS)
     }
   }
 }

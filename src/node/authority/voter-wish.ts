@@ -1,5 +1,5 @@
 import type { MachineKind, VoterPolicy } from '../../authority/index.ts'
-import { knowsFeature, type NodeRecord, obstacleOf, type Standing } from '../../membership/index.ts'
+import { type AdminState, blockerOf, knowsFeature, type NodeRecord } from '../../membership/index.ts'
 
 /** The part in the authority that a node's record asks for. */
 export interface VoterWish {
@@ -8,7 +8,7 @@ export interface VoterWish {
 }
 
 /** The wish that the autopilot sees: the node's own one, unless the node was retired. */
-export function voterWish(own: VoterWish, { isRetired }: Standing): VoterWish {
+export function voterWish(own: VoterWish, { isRetired }: AdminState): VoterWish {
   return isRetired ? { policy: 'never', isWitness: false } : own
 }
 
@@ -27,12 +27,12 @@ export function wishOfRecord(record: NodeRecord | undefined): VoterWish {
  */
 export function kindOf(
   record: NodeRecord | undefined,
-  standing: Standing,
+  adminState: AdminState,
   isTemporary: boolean,
 ): MachineKind {
   if (record === undefined) return 'other'
   if (!knowsFeature(record, 'laptop_votes')) return 'outdated'
   if (record.witness) return 'other'
   if (record.laptop) return record.voter_policy_set || record.voter_policy === 'always' ? 'other' : 'laptop'
-  return record.provider || isTemporary || obstacleOf(standing) !== undefined ? 'other' : 'desktop'
+  return record.provider || isTemporary || blockerOf(adminState) !== undefined ? 'other' : 'desktop'
 }

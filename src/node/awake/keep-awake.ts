@@ -15,7 +15,7 @@ interface KeepAwakeInit {
   readonly runsTasks: () => boolean
   /** Whether tasks that were submitted here are unfinished. */
   readonly hasOpenTasks: () => boolean
-  /** Whether one of them has yet to start. This may look at all of them. */
+  /** Whether one of them has yet to start. This may check all of them. */
   readonly hasWaitingTasks: () => boolean
   readonly beforeSleep: () => Promise<void>
   /** Is called at each poll while there is work and polkit refuses the lock. */
@@ -46,8 +46,8 @@ export class KeepAwake {
     if (!this.isOn) return
     const { scheduler, runsTasks, hasOpenTasks } = this.init
     const now = scheduler.now()
-    if (this.requests > 0 || runsTasks()) this.work.note(now)
-    if (hasOpenTasks()) this.openTasks.note(now)
+    if (this.requests > 0 || runsTasks()) this.work.track(now)
+    if (hasOpenTasks()) this.openTasks.track(now)
     if (this.isActive(now)) this.stopPolling ??= scheduler.every(LIMITS.sleepLockPollMsMax, () => this.poll())
   }
 
@@ -83,7 +83,7 @@ export class KeepAwake {
     const { scheduler, hasWaitingTasks, isOnBattery } = this.init
     this.notice()
     const now = scheduler.now()
-    if (hasWaitingTasks()) this.work.note(now)
+    if (hasWaitingTasks()) this.work.track(now)
     const blocks = this.work.needsLock(now) && !isOnBattery()
     this.hold('logind', blocks, now)
     if (blocks && this.wasDenied && !this.held.has('logind')) this.init.whileDenied?.()
@@ -152,7 +152,7 @@ class Demand {
   private firstAt = Number.NEGATIVE_INFINITY
   private lastAt = Number.NEGATIVE_INFINITY
 
-  note(now: number): void {
+  track(now: number): void {
     if (!this.isRecent(now)) this.firstAt = now
     this.lastAt = now
   }

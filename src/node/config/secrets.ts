@@ -1,4 +1,4 @@
-import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
 import type { Credentials, FacadeSecrets } from '../../http/index.ts'
 import { readTextFile } from '../text-files/index.ts'
 import type { FacadeConfig } from './facade-config.ts'
@@ -90,7 +90,7 @@ export function fromFile(
     secret = filled(readTextFile(path, LIMITS.writtenFileBytesMax))
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
-    throw refuse(fileTrouble(cause), cause)
+    throw refuse(describeFileError(cause), cause)
   }
   if (secret === undefined) throw refuse('the file is empty')
   if (/[\r\n]/.test(secret)) throw refuse('the file has more than one line')

@@ -74,7 +74,7 @@ const PRESET_NAMES = Object.keys(PRESETS) as Preset[]
 /**
  * Part of the lease TTL that the grace between TERM and KILL may take. The first third belongs to the first renewal.
  * With a quarter for the grace, two more renewals and the proof that nothing is left fit before `T·(1−ρ)`, the time at
- * which the worker must be quiet.
+ * which the worker must be terminated.
  */
 export const STOP_GRACE_PART_MAX = 1 / 4
 
@@ -339,7 +339,7 @@ export const SETTINGS = {
     doc: 'Whether tasks can have the GPU that is built into an AMD processor.',
   }),
   gpuLookEveryMs: setting({
-    key: 'gpu.lookEveryMs',
+    key: 'gpu.pollEveryMs',
     env: ['POPULI_GPU_LOOK_EVERY_MS'],
     flag: 'gpu-look-every-ms',
     kind: spanKind(200, 600_000),

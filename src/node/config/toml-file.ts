@@ -1,6 +1,6 @@
 /** `populi.toml` as dotted keys: `[peer]` with `port = 9846` becomes `peer.port` → `9846`. */
 import { parse, type TomlTable } from 'smol-toml'
-import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
 import { nearest } from '../../base/values/index.ts'
 import { isTable, parseToml, readTextFile } from '../text-files/index.ts'
 
@@ -66,7 +66,7 @@ function fileText(path: string): string {
       {
         key: 'configuration file',
         got: path,
-        source: fileTrouble(cause),
+        source: describeFileError(cause),
         accepts: 'a file that this user can read',
       },
       { cause },

@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { CodedError, fileTrouble } from '../../base/index.ts'
+import { CodedError, describeFileError } from '../../base/index.ts'
 import { decodeText, encodeText } from '../text-files/index.ts'
 import { CONFIG_FILE } from './load-config.ts'
 import { type TomlValue, withSetting } from './toml-edit.ts'
@@ -39,7 +39,7 @@ export function writeSettings(dataDir: string, settings: Readonly<Record<string,
       throw refused('no place in it is safe')
     if (changed !== text) replaceFile(old, encodeText(changed, old.bytes))
   } catch (cause) {
-    throw cause instanceof CodedError ? cause : refused(fileTrouble(cause), cause)
+    throw cause instanceof CodedError ? cause : refused(describeFileError(cause), cause)
   }
 }
 

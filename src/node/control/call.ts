@@ -45,7 +45,7 @@ interface Declared<Path extends Route, Input, Seen> {
 }
 
 /** The subject of `control.interrupted`, and the command that shows what became of it. */
-type Interruption = { readonly what: string; readonly look: string }
+type Interruption = { readonly what: string; readonly nextCommand: string }
 
 export interface Call<Args extends readonly unknown[] = never, Result = unknown> {
   /** `value`: one JSON document. `late`: one frame. `events`: frames until the handler returns. */
@@ -101,7 +101,7 @@ export const streamCall = <Path extends Route, Event extends { readonly type: st
   ({ answer: 'events', ...declared }) as never
 
 /** For a stream about which `populi status` tells most. */
-export const aboutThis = (what: string) => (): Interruption => ({ what, look: 'populi status' })
+export const aboutThis = (what: string) => (): Interruption => ({ what, nextCommand: 'populi status' })
 
 /** The functions that answer the calls in a node. */
 export type Handlers<Of extends Calls> = {

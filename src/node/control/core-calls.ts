@@ -35,8 +35,8 @@ import { wordsRequestSchema, wordsSchema } from './views/words-view.ts'
 
 const aboutTask = (task: TaskId | undefined) =>
   task === undefined
-    ? { what: 'the task', look: 'populi tasks' }
-    : { what: `task ${task}`, look: `populi task ${task}` }
+    ? { what: 'the task', nextCommand: 'populi tasks' }
+    : { what: `task ${task}`, nextCommand: `populi task ${task}` }
 
 const runRequest: z.ZodType<RunRequest> = runRequestSchema
 const SUBMISSION = { action: 'task.submit', subject: '', isFrequent: true }
@@ -115,7 +115,7 @@ const TASK_CALLS = {
     roles: GIVES,
     input: logRequestSchema,
     output: logEventSchema as z.ZodType<LogEvent>,
-    about: (_, id) => ({ what: `the output of task ${id}`, look: `populi logs ${id}` }),
+    about: (_, id) => ({ what: `the output of task ${id}`, nextCommand: `populi logs ${id}` }),
     audit: NO_AUDIT,
   }),
   /** Standard input. Resolves when the node has taken all of it, or when the task has ended. */
@@ -139,7 +139,7 @@ const MESH_CALLS = {
   nodes: call({ route: 'GET /v1/nodes', roles: ALL, output: nodesSchema, audit: NO_AUDIT }),
   gpus: call({ route: 'GET /v1/gpus', roles: ALL, output: gpusSchema, audit: NO_AUDIT }),
   leases: call({ route: 'GET /v1/leases', roles: ALL, output: leasesSchema, audit: NO_AUDIT }),
-  /** The key is free when the holder is quiet or the lease has expired. With `force` it is free at once, and two owners may overlap. */
+  /** The key is free when the holder is terminated or the lease has expired. With `force` it is free at once, and two owners may overlap. */
   revoke: call({
     route: 'POST /v1/leases/revoke',
     roles: ADMIN,

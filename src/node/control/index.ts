@@ -81,7 +81,7 @@ export {
   type Unasked,
 } from './views/task-list-view.ts'
 export {
-  type ComeHomeView,
+  type DownloadStateView,
   type FilesMoved,
   type LeftOutView,
   type LogEvent,

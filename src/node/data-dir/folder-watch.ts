@@ -28,7 +28,7 @@ export class FolderWatch {
       cancel()
       onGone(this.gone())
     }
-    const cancel = scheduler.every(LIMITS.folderLookMs, () => {
+    const cancel = scheduler.every(LIMITS.folderPollMs, () => {
       stat(this.lock).then(
         (found) => this.isHeld(found) || tell(),
         (cause: unknown) => isAbsent(cause) && tell(),
@@ -38,7 +38,7 @@ export class FolderWatch {
   }
 
   /** After a failed write: tells whether the folder itself is the reason. */
-  look(): CodedError | undefined {
+  poll(): CodedError | undefined {
     try {
       if (!this.isHeld(statSync(this.lock))) return this.gone()
       checkFolder(this.dataDir, { command: 'up' })

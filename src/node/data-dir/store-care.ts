@@ -66,9 +66,9 @@ async function opens(path: string): Promise<boolean> {
 
 const DAMAGES: ReadonlySet<ErrorCode> = new Set(['store.corrupt', 'store.lost_batches', 'store.absent'])
 
-async function unlessDamaged<Result>(look: () => Promise<Result>): Promise<Result | undefined> {
+async function unlessDamaged<Result>(read: () => Promise<Result>): Promise<Result | undefined> {
   try {
-    return await look()
+    return await read()
   } catch (thrown) {
     if (thrown instanceof CodedError && DAMAGES.has(thrown.code)) return undefined
     throw thrown

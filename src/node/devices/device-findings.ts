@@ -5,7 +5,7 @@
  */
 
 import { MiB } from '../../base/index.ts'
-import type { Device, DriverLook } from '../../gpu/index.ts'
+import type { Device, DriverSample } from '../../gpu/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
 
 export type WithholdReason =
@@ -22,14 +22,14 @@ export interface Finding {
   readonly detail: string
 }
 
-type ReadyLook = Extract<DriverLook, { state: 'ready' }>
+type ReadySample = Extract<DriverSample, { state: 'ready' }>
 
 /**
  * @param livesAs returns the start time of the process that has this pid now. Pids are reused, and then the driver
  * lists another process.
  */
 export function findingsOf(
-  { devices }: ReadyLook,
+  { devices }: ReadySample,
   processes: readonly ProcessIdentity[],
   livesAs: (pid: number) => number | undefined,
 ): readonly Finding[] {

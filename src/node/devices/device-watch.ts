@@ -1,5 +1,5 @@
 /**
- * Proves that the GPUs are quiet, too. After its processes are gone, the driver may still work for an execution: on a
+ * Proves that the GPUs are released, too. After its processes are gone, the driver may still work for an execution: on a
  * device that hangs, it lists a process and its memory long after the kernel has forgotten the process. So at the end
  * of each execution the driver is asked until it lists none of its processes, as long as there is time. If the driver
  * still lists one then, the end is not proven: the lease runs out by itself, and the device is withheld, with the
@@ -14,7 +14,7 @@
  */
 
 import { type BootMs, type Clock, type GpuKind, LIMITS, type Logger, type NodeId } from '../../base/index.ts'
-import type { Device, DevicePower, DriverLook } from '../../gpu/index.ts'
+import type { Device, DevicePower, DriverSample } from '../../gpu/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { EventSink } from '../events/node-events.ts'
@@ -32,7 +32,7 @@ export interface DeviceDriver {
   /** Nothing will be asked for a while, so the devices may sleep. */
   rest(): void
   /** Never rejects. Returns the result of a probe that began after the call. */
-  look(isForProof: boolean): Promise<DriverLook>
+  sample(isForProof: boolean): Promise<DriverSample>
   stop(): void
 }
 
@@ -48,17 +48,17 @@ interface DeviceWatchInit {
   /** The start time of the process that has this pid now. */
   readonly livesAs: (pid: number) => number | undefined
   /** The interval between two probes while nothing waits for an answer. */
-  readonly lookEveryMs: number
+  readonly pollEveryMs: number
   readonly desktopMib: number
   /** Called with every answer of the driver. */
-  readonly onLook: (look: DriverLook) => void
+  readonly onSample: (sample: DriverSample) => void
   /** Called when a device was not given back, or with `undefined` when a withheld device is free again. */
   readonly onWithheld: (finding: Finding | undefined) => void
   /** Called when a store failed. */
   readonly failed: (thrown: unknown) => void
 }
 
-/** The interval between two probes of a device that is not quiet. It starts short, because most drivers need only a moment. */
+/** The interval between two probes of a device that is not released. It starts short, because most drivers need only a moment. */
 const FIRST_PAUSE_MS = 5
 const PAUSE_MS_MAX = 100
 /** Enough time for an unused device to fall asleep. */
@@ -104,7 +104,7 @@ export class DeviceWatch {
    * before the restart.
    */
   start(): void {
-    this.cancelProbes = this.init.scheduler.every(this.init.lookEveryMs, () => void this.probeAgain())
+    this.cancelProbes = this.init.scheduler.every(this.init.pollEveryMs, () => void this.probeAgain())
     void this.probeAgain()
   }
 
@@ -136,7 +136,7 @@ export class DeviceWatch {
    * Never rejects.
    *
    * @param processes of one execution, all of which have ended.
-   * @param by the time until which the proof must succeed; `undefined`: only `gpuQuietMsMax` limits it.
+   * @param by the time until which the proof must succeed; `undefined`: only `gpuReleaseMsMax` limits it.
    * @returns whether the driver lists none of them, or there is no driver.
    */
   async prove(processes: readonly ProcessIdentity[], by: BootMs | undefined): Promise<boolean> {
@@ -146,19 +146,19 @@ export class DeviceWatch {
     const begin = clock.now()
     const end = Math.max(
       begin + PROOF_MS_MIN,
-      Math.min(by ?? Number.POSITIVE_INFINITY, begin + LIMITS.gpuQuietMsMax),
+      Math.min(by ?? Number.POSITIVE_INFINITY, begin + LIMITS.gpuReleaseMsMax),
     )
     let seen: readonly Finding[] | undefined
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
-      const look = this.isSilent ? undefined : await this.probeUntil(end, true)
+      const sample = this.isSilent ? undefined : await this.probeUntil(end, true)
       if (this.stopped) return false
-      if (look === undefined || look.state === 'silent') return this.unproven(seen, processes)
-      if (look.state !== 'ready') return true
-      seen = findingsOf(look, processes, this.init.livesAs)
-      const isQuiet = !seen.some(isUnproven)
-      if (isQuiet || clock.now() + pauseMs >= end) {
+      if (sample === undefined || sample.state === 'silent') return this.unproven(seen, processes)
+      if (sample.state !== 'ready') return true
+      seen = findingsOf(sample, processes, this.init.livesAs)
+      const isReleased = !seen.some(isUnproven)
+      if (isReleased || clock.now() + pauseMs >= end) {
         this.withhold(seen, processes)
-        return isQuiet
+        return isReleased
       }
       await sleep(this.init.scheduler, pauseMs)
     }
@@ -173,33 +173,33 @@ export class DeviceWatch {
   }
 
   /** `undefined`: no answer in time. */
-  private probeUntil(end: number, isForProof: boolean): Promise<DriverLook | undefined> {
+  private probeUntil(end: number, isForProof: boolean): Promise<DriverSample | undefined> {
     return new Promise((resolve) => {
       const cancel = this.init.scheduler.after(Math.max(0, end - this.init.clock.now()), () =>
         resolve(undefined),
       )
-      void this.probe(isForProof).then((look) => {
+      void this.probe(isForProof).then((sample) => {
         cancel()
-        resolve(look)
+        resolve(sample)
       })
     })
   }
 
-  private async probe(isForProof: boolean): Promise<DriverLook> {
-    const look = await this.init.driver.look(isForProof)
-    if (look.state === 'ready' && look.devices.length > 0) this.known = look.devices.map(uuidOf)
-    if (look.state !== this.lastState) this.report(look)
-    this.lastState = look.state
-    if (!this.stopped) this.init.onLook(look)
-    return look
+  private async probe(isForProof: boolean): Promise<DriverSample> {
+    const sample = await this.init.driver.sample(isForProof)
+    if (sample.state === 'ready' && sample.devices.length > 0) this.known = sample.devices.map(uuidOf)
+    if (sample.state !== this.lastState) this.report(sample)
+    this.lastState = sample.state
+    if (!this.stopped) this.init.onSample(sample)
+    return sample
   }
 
-  private report(look: DriverLook): void {
+  private report(sample: DriverSample): void {
     const { logger } = this.init
-    if (look.state === 'ready')
-      logger.info({ driver: look.driverVersion, devices: this.known }, 'the GPU driver answers')
-    else if (look.state === 'absent') logger.debug({ reason: look.reason }, 'no GPU driver')
-    else logger.warn({ state: look.state, reason: look.reason }, 'the GPU driver cannot be asked')
+    if (sample.state === 'ready')
+      logger.info({ driver: sample.driverVersion, devices: this.known }, 'the GPU driver answers')
+    else if (sample.state === 'absent') logger.debug({ reason: sample.reason }, 'no GPU driver')
+    else logger.warn({ state: sample.state, reason: sample.reason }, 'the GPU driver cannot be asked')
   }
 
   /** The driver does not answer, so the execution may have used any device that was there. */
@@ -229,14 +229,14 @@ export class DeviceWatch {
     const isWanted = this.init.driver.isThere || wasThere || this.held.list().length > 0
     if (this.isProbing || !isWanted || this.letsSleep()) return
     this.isProbing = true
-    const look = await this.probe(false)
+    const sample = await this.probe(false)
     this.isProbing = false
     if (this.stopped) return
-    this.mayRest(look)
-    if (look.state === 'absent') for (const { uuid } of this.held.list()) this.release(uuid)
-    if (look.state === 'ready') for (const device of this.held.list()) this.judgeAgain(device, look)
-    if (look.state === 'outdated')
-      this.withhold([{ uuid: this.everyDevice, reason: 'gpu_driver_updated', detail: look.reason }], [])
+    this.mayRest(sample)
+    if (sample.state === 'absent') for (const { uuid } of this.held.list()) this.release(uuid)
+    if (sample.state === 'ready') for (const device of this.held.list()) this.judgeAgain(device, sample)
+    if (sample.state === 'outdated')
+      this.withhold([{ uuid: this.everyDevice, reason: 'gpu_driver_updated', detail: sample.reason }], [])
   }
 
   /** While the same devices sleep, the last probe result is still right. A device that has woken up is probed. */
@@ -248,17 +248,17 @@ export class DeviceWatch {
   }
 
   /** Lets devices sleep when no process uses them. */
-  private mayRest(look: DriverLook): void {
+  private mayRest(sample: DriverSample): void {
     const { driver, clock, desktopMib } = this.init
-    if (look.state !== 'ready' || driver.power === 'always-on') return
-    if (look.devices.some((device) => isUsed(device, desktopMib))) return
+    if (sample.state !== 'ready' || driver.power === 'always-on') return
+    if (sample.devices.some((device) => isUsed(device, desktopMib))) return
     this.restsUntil = clock.now() + FALLING_ASLEEP_MS
     driver.rest()
   }
 
   /** A device that was unplugged is no longer listed, and nothing can hold it any more. */
-  private judgeAgain(device: WithheldDevice, look: Extract<DriverLook, { state: 'ready' }>): void {
-    const findings = findingsOf(look, device.processes, this.init.livesAs)
+  private judgeAgain(device: WithheldDevice, sample: Extract<DriverSample, { state: 'ready' }>): void {
+    const findings = findingsOf(sample, device.processes, this.init.livesAs)
     const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === this.everyDevice)
     this.withhold(about, device.processes)
     if (!about.some(({ uuid }) => uuid === device.uuid)) this.release(device.uuid)

@@ -46,7 +46,7 @@ export const healthEntrySchema = z.strictObject({
 type Entry = Readonly<z.output<typeof healthEntrySchema>>
 export type Evidence = Entry['evidence'][number]
 
-interface Standing {
+interface AdminState {
   readonly state: 'quarantined' | 'probation'
   readonly until: UnixMs
   readonly evidence: readonly Evidence[]
@@ -68,9 +68,9 @@ export class GpuHealth {
     const before = [...this.entries.values()]
     for (const device of devices) {
       if (!('value' in device.uuid)) continue
-      this.lookAtMemory(device.uuid.value, device, now)
-      this.lookAtErrors(device.uuid.value, device, now)
-      this.lookAtSpeed(device.uuid.value, device, now)
+      this.checkMemory(device.uuid.value, device, now)
+      this.checkErrors(device.uuid.value, device, now)
+      this.checkSpeed(device.uuid.value, device, now)
     }
     return (
       this.entries.size !== before.length || before.some((entry) => this.entries.get(entry.uuid) !== entry)
@@ -78,13 +78,13 @@ export class GpuHealth {
   }
 
   /** A killed task is still on the device. */
-  notQuiet(uuid: string, detail: string, now: UnixMs): void {
+  notTerminated(uuid: string, detail: string, now: UnixMs): void {
     const isRelapse = this.of(uuid, now) !== undefined
     this.add(uuid, { reason: 'gpu_not_quiet', detail, atUnixMs: now }, isRelapse)
   }
 
   /** `undefined`: there is no evidence against the device. */
-  of(uuid: string, now: UnixMs): Standing | undefined {
+  of(uuid: string, now: UnixMs): AdminState | undefined {
     const entry = this.entries.get(uuid)
     if (entry === undefined) return undefined
     const { evidence, quarantinedUntil, probationUntil } = entry
@@ -117,7 +117,7 @@ export class GpuHealth {
     return [...this.entries.values()]
   }
 
-  private lookAtMemory(uuid: string, { eccVolatile }: Device, now: UnixMs): void {
+  private checkMemory(uuid: string, { eccVolatile }: Device, now: UnixMs): void {
     if (!('value' in eccVolatile)) return
     const { uncorrected } = eccVolatile.value
     const seen = this.entries.get(uuid)?.memoryErrors ?? 0
@@ -130,14 +130,14 @@ export class GpuHealth {
     this.entries.set(uuid, { ...this.entryOf(uuid), memoryErrors: uncorrected })
   }
 
-  private lookAtErrors(uuid: string, { xids }: Device, now: UnixMs): void {
+  private checkErrors(uuid: string, { xids }: Device, now: UnixMs): void {
     if (!('value' in xids)) return
     for (const xid of xids.value)
       if (SICK_XIDS.has(xid))
         this.add(uuid, { reason: 'gpu_critical_error', detail: `Xid ${xid}`, atUnixMs: now })
   }
 
-  private lookAtSpeed(uuid: string, { slowdowns, temperatureC }: Device, now: UnixMs): void {
+  private checkSpeed(uuid: string, { slowdowns, temperatureC }: Device, now: UnixMs): void {
     const brakes = 'value' in slowdowns ? slowdowns.value.filter((slowdown) => BRAKES.has(slowdown)) : []
     if (brakes.length === 0) return void this.slowSince.delete(uuid)
     const since = this.slowSince.get(uuid)
@@ -152,9 +152,9 @@ export class GpuHealth {
   private add(uuid: string, evidence: Evidence, isQuarantined = true): void {
     const entry = this.entryOf(uuid)
     const now = evidence.atUnixMs
-    const standing = this.of(uuid, now)
+    const current = this.of(uuid, now)
     // More of the same during a quarantine is not a relapse.
-    const relapses = standing === undefined ? 0 : entry.relapses + (standing.state === 'probation' ? 1 : 0)
+    const relapses = current === undefined ? 0 : entry.relapses + (current.state === 'probation' ? 1 : 0)
     const spanMs = this.spanMs * 2 ** Math.min(relapses, DOUBLINGS_MAX)
     const quarantinedUntil = isQuarantined ? unixMs(now + spanMs) : entry.quarantinedUntil
     this.entries.delete(uuid)

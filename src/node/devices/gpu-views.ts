@@ -8,7 +8,7 @@ import type { DeviceProcess } from '../../gpu/index.ts'
 import type { MemberView } from '../../membership/index.ts'
 import { kindOf } from '../../placement/index.ts'
 import type { GpuNowView, GpuView, NodeGpusView } from '../control/views/gpu-view.ts'
-import { type MachineFacts, troubleOf } from './machine-record.ts'
+import { type MachineFacts, problemOf } from './machine-record.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
 import { gpuOfRecord, gpusOfRecord, recordedGpu } from './recorded-gpu.ts'
 
@@ -44,20 +44,20 @@ const NOT_TOLD = {
 }
 
 /** Includes GPUs and facts that this node does not tell to the mesh. */
-function ownView(member: MemberView, { gpus, look, amdLook, others }: MachineFacts): NodeGpusView {
+function ownView(member: MemberView, { gpus, sample, amdSample, others }: MachineFacts): NodeGpusView {
   const fact = (name: 'driverVersion' | 'cudaVersion'): string | undefined =>
-    look?.state === 'ready' && 'value' in look[name] ? look[name].value : undefined
+    sample?.state === 'ready' && 'value' in sample[name] ? sample[name].value : undefined
   const isExpected =
     gpus.some((gpu) => kindOf(gpu) === 'nvidia') ||
     others.length > 0 ||
-    look?.state === 'unusable' ||
-    look?.state === 'outdated'
-  const amdTrouble = amdLook?.state === 'silent' ? `amdgpu: ${amdLook.reason}` : undefined
+    sample?.state === 'unusable' ||
+    sample?.state === 'outdated'
+  const amdProblem = amdSample?.state === 'silent' ? `amdgpu: ${amdSample.reason}` : undefined
   return {
     ...{ nodeId: member.nodeId, self: true, isThere: true },
     driver: fact('driverVersion'),
     cuda: fact('cudaVersion'),
-    trouble: look === undefined || look.state === 'ready' || !isExpected ? amdTrouble : troubleOf(look),
+    trouble: sample === undefined || sample.state === 'ready' || !isExpected ? amdProblem : problemOf(sample),
     gpus: gpus.map(ownGpu),
     others: others.map(({ layer, name, memoryMib }) => ({ layer, name, memoryMib })),
   }

@@ -19,7 +19,7 @@ import {
   type Reason,
 } from '../../base/index.ts'
 import type { DeviceFile, ProcessOwner } from '../../exec/index.ts'
-import { type Device, type DriverLook, findSystemGpus, type SystemGpu } from '../../gpu/index.ts'
+import { type Device, type DriverSample, findSystemGpus, type SystemGpu } from '../../gpu/index.ts'
 import { type MetaStore, savedItems } from '../../store/index.ts'
 import type { OfferRecord } from '../../task/index.ts'
 import type { EventSink } from '../events/node-events.ts'
@@ -76,7 +76,7 @@ export class Gpus implements TaskDevices {
   private readonly ledger = new DeviceLedger()
   private readonly health: GpuHealth
   private readonly foreign: ForeignUse
-  private readonly looks: Partial<Record<GpuKind, DriverLook>> = {}
+  private readonly samples: Partial<Record<GpuKind, DriverSample>> = {}
   /** Devices of each driver's last probe that showed any. */
   private readonly probed: Record<GpuKind, readonly Gpu[]> = { nvidia: [], amd: [] }
   /** Those of them that tasks may have. */
@@ -97,7 +97,7 @@ export class Gpus implements TaskDevices {
     })
   }
 
-  /** Looks once for GPUs that only the operating system knows. It lists them, but not their users. */
+  /** Searches once for GPUs that only the operating system knows. It lists them, but not their users. */
   async start(root: string): Promise<void> {
     this.others = await findSystemGpus({ root })
     this.onChange()
@@ -109,13 +109,13 @@ export class Gpus implements TaskDevices {
 
   get facts(): MachineFacts {
     const { offered: gpus, others } = this
-    const { nvidia: look, amd: amdLook } = this.looks
+    const { nvidia: sample, amd: amdSample } = this.samples
     const spare = this.probed.amd
       .filter((gpu) => !this.found.includes(gpu))
       .map(({ uuid: id, name, memoryMib }): SystemGpu => ({ layer: 'integrated', id, name, memoryMib }))
     // Devices that the driver lists are left out here.
-    const isOther = ({ layer }: SystemGpu): boolean => layer !== 'nvidia-proc' || look?.state !== 'ready'
-    return { gpus, look, amdLook, others: [...others.filter(isOther), ...spare] }
+    const isOther = ({ layer }: SystemGpu): boolean => layer !== 'nvidia-proc' || sample?.state !== 'ready'
+    return { gpus, sample, amdSample, others: [...others.filter(isOther), ...spare] }
   }
 
   /** `handler` is called when the devices that can be had have changed. */
@@ -131,15 +131,15 @@ export class Gpus implements TaskDevices {
     this.onYield = handler
   }
 
-  observe(look: DriverLook, kind: GpuKind): void {
+  observe(sample: DriverSample, kind: GpuKind): void {
     const { clock } = this.init
-    this.looks[kind] = look
-    if (look.state === 'ready') {
-      this.probed[kind] = inventoryOf(look)
+    this.samples[kind] = sample
+    if (sample.state === 'ready') {
+      this.probed[kind] = inventoryOf(sample)
       this.hours.observe(this.probed[kind], clock.now())
-      this.lastXids.observe(look.devices)
-      if (this.health.observe(look.devices, clock.wall())) this.save()
-    } else if (look.state !== 'silent') this.probed[kind] = []
+      this.lastXids.observe(sample.devices)
+      if (this.health.observe(sample.devices, clock.wall())) this.save()
+    } else if (sample.state !== 'silent') this.probed[kind] = []
     this.found = this.forTasks()
     const now = clock.now()
     this.foreign.observe(this.found, (uuid) => this.ledger.holdersOf(uuid).length > 0, now)
@@ -150,14 +150,14 @@ export class Gpus implements TaskDevices {
   /** A device was not given back after a task; `undefined`: a withheld device is free again. */
   heldChanged(finding: Finding | undefined): void {
     if (finding?.reason === 'gpu_not_quiet') {
-      this.health.notQuiet(finding.uuid, finding.detail, this.init.clock.wall())
+      this.health.notTerminated(finding.uuid, finding.detail, this.init.clock.wall())
       this.save()
     }
     this.refresh()
   }
 
   renewFor({ resources }: OfferRecord): Promise<void> | undefined {
-    const isReady = Object.values(this.looks).some(({ state }) => state === 'ready')
+    const isReady = Object.values(this.samples).some(({ state }) => state === 'ready')
     return (resources?.gpus ?? 0) > 0 && isReady ? this.init.renew() : undefined
   }
 
@@ -206,7 +206,7 @@ export class Gpus implements TaskDevices {
   }
 
   private get mayHaveNvidia(): boolean {
-    const state = this.looks.nvidia?.state ?? 'silent'
+    const state = this.samples.nvidia?.state ?? 'silent'
     return this.probed.nvidia.length > 0 || (state === 'silent' && this.init.hasDriver())
   }
 
@@ -214,7 +214,7 @@ export class Gpus implements TaskDevices {
   private forTasks(): readonly Gpu[] {
     const { nvidia, amd } = this.probed
     const isIntegrated = ({ facts }: Gpu): boolean => facts.amd?.isIntegrated === true
-    const isBroken = this.looks.nvidia?.state === 'unusable' || this.looks.nvidia?.state === 'outdated'
+    const isBroken = this.samples.nvidia?.state === 'unusable' || this.samples.nvidia?.state === 'outdated'
     const offersIntegrated =
       this.init.offersIntegrated ?? (!this.mayHaveNvidia && !isBroken && amd.every(isIntegrated))
     const isOffered = (gpu: Gpu): boolean =>
@@ -250,7 +250,7 @@ export class Gpus implements TaskDevices {
       for (const { execution } of this.ledger.holdersOf(uuid)) this.onYield(execution)
   }
 
-  /** Judges the devices again, without a new look. */
+  /** Judges the devices again, without a new poll. */
   refresh(): void {
     const { clock, ownerOf, withheld } = this.init
     const before = new Map(this.offered.map((gpu) => [gpu.uuid, gpu]))
@@ -261,7 +261,7 @@ export class Gpus implements TaskDevices {
       models: this.models,
       ownerOf,
       withheld: withheld(),
-      isSilent: (kind: GpuKind) => this.looks[kind]?.state === 'silent',
+      isSilent: (kind: GpuKind) => this.samples[kind]?.state === 'silent',
       healthOf: (device: string) => this.health.of(device, wall),
     }
     this.offered = this.found.map((gpu) => offerOf(gpu, facts))

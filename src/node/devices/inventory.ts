@@ -4,7 +4,7 @@
  * another slot.
  */
 import { type GpuKind, LIMITS, MiB } from '../../base/index.ts'
-import type { Device, DeviceProcess, DriverLook } from '../../gpu/index.ts'
+import type { Device, DeviceProcess, DriverSample } from '../../gpu/index.ts'
 import type { WithholdReason } from './device-findings.ts'
 
 export interface Gpu {
@@ -26,12 +26,12 @@ export interface Gpu {
   /** Everything that the driver says of the whole device. */
   readonly facts: Device
   /** Why nothing can be said of the device now, or why no program of this account can use it. */
-  readonly trouble: Extract<WithholdReason, 'gpu_lost' | 'gpu_unreadable'> | 'gpu_no_access' | undefined
+  readonly problem: Extract<WithholdReason, 'gpu_lost' | 'gpu_unreadable'> | 'gpu_no_access' | undefined
 }
 
-type ReadyLook = Extract<DriverLook, { state: 'ready' }>
+type ReadySample = Extract<DriverSample, { state: 'ready' }>
 
-export function inventoryOf({ devices }: ReadyLook): readonly Gpu[] {
+export function inventoryOf({ devices }: ReadySample): readonly Gpu[] {
   const named = devices.filter(({ uuid }) => 'value' in uuid)
   const groups = nvlinkGroups(named)
   return named
@@ -59,8 +59,8 @@ function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[]
         ...memoryOf(device.memory),
         computing: known(device.processes),
         drawing: known(device.graphics),
-        trouble:
-          troubleOf(device.processes) ?? (amd && amd.files === undefined ? 'gpu_no_access' : undefined),
+        problem:
+          problemOf(device.processes) ?? (amd && amd.files === undefined ? 'gpu_no_access' : undefined),
       },
     ]
   return mig.value.instances.flatMap((part) => {
@@ -72,7 +72,7 @@ function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[]
       ...memoryOf(part.memory),
       computing: known(part.processes),
       drawing: [],
-      trouble: troubleOf(device.processes) ?? troubleOf(part.processes),
+      problem: problemOf(device.processes) ?? problemOf(part.processes),
     }
   })
 }
@@ -89,7 +89,7 @@ function memoryOf(memory: Device['memory']): Pick<Gpu, 'memoryMib' | 'usedMib' |
   }
 }
 
-function troubleOf(processes: Device['processes']): Gpu['trouble'] {
+function problemOf(processes: Device['processes']): Gpu['problem'] {
   // A driver that never lists processes says nothing against the device.
   if ('value' in processes || processes.missing === 'unsupported') return undefined
   return processes.missing === 'lost' ? 'gpu_lost' : 'gpu_unreadable'

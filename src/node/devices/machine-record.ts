@@ -6,7 +6,7 @@
  */
 import { hostname } from 'node:os'
 import { LIMITS, MiB, type UnixMs } from '../../base/index.ts'
-import type { DriverLook, SystemGpu } from '../../gpu/index.ts'
+import type { DriverSample, SystemGpu } from '../../gpu/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import { availableMemoryBytes, usableCores, usableMemoryBytes } from '../../os/index.ts'
 import type { NodeConfig } from '../config/index.ts'
@@ -29,8 +29,8 @@ const memoryStepMib = (): number =>
 export interface MachineFacts {
   readonly gpus: readonly OfferedGpu[]
   /** The last answers of NVIDIA's and of AMD's driver. */
-  readonly look: DriverLook | undefined
-  readonly amdLook?: DriverLook | undefined
+  readonly sample: DriverSample | undefined
+  readonly amdSample?: DriverSample | undefined
   /** Devices that no task can have. */
   readonly others: readonly SystemGpu[]
 }
@@ -46,7 +46,7 @@ export class MachineRecord {
   }
 
   fields(
-    { gpus: found, look, others }: MachineFacts,
+    { gpus: found, sample, others }: MachineFacts,
     now: UnixMs,
   ): Omit<Partial<NodeRecord>, 'capabilities'> & { readonly capabilities: Capabilities } {
     const { config } = this
@@ -62,14 +62,14 @@ export class MachineRecord {
       ...(path_names.length > 0 && { path_names }),
     }
     const capabilities = { ...this.claims, ...capabilitiesOf(gpus, others) }
-    const isAskedFor = config.advertiseGpu === true || look?.state === 'outdated'
+    const isAskedFor = config.advertiseGpu === true || sample?.state === 'outdated'
     if (offered.length === 0 && others.length === 0 && !isAskedFor) return { ...machine, capabilities }
     return {
       ...machine,
       capabilities,
       ...countsOf(gpus, amd.length + others.length),
       ...(amd.length > 0 && { amd_gpus: amd.map(recordedGpu), amd_gpu_free_mib: amd.map(this.freeMib) }),
-      ...driverFields(look, now),
+      ...driverFields(sample, now),
       ...(gpus.length === 0 ? {} : { gpus: gpus.map(recordedGpu), gpu_free_mib: gpus.map(this.freeMib) }),
     }
   }
@@ -78,7 +78,7 @@ export class MachineRecord {
     this.coarse(uuid, freeMib, isSystemMemory ? MEMORY_STEP_MIB : GPU_STEP_MIB)
 
   /**
-   * Rounds down to whole steps. A value near the last one returns the last one, so that a figure between two steps does
+   * Rounds down to whole steps. A value near the last one returns the last one, so that a value between two steps does
    * not change the record again and again.
    */
   private coarse(name: string, mib: number, step: number): number {
@@ -124,15 +124,17 @@ function countsOf(gpus: readonly OfferedGpu[], others: number): Partial<NodeReco
   }
 }
 
-function driverFields(look: DriverLook | undefined, now: UnixMs): Partial<NodeRecord> {
-  if (look?.state !== 'ready')
+function driverFields(sample: DriverSample | undefined, now: UnixMs): Partial<NodeRecord> {
+  if (sample?.state !== 'ready')
     return {
       gpu_readiness_ok: false,
-      gpu_readiness_reason: look === undefined ? 'not asked yet' : troubleOf(look),
+      gpu_readiness_reason: sample === undefined ? 'not asked yet' : problemOf(sample),
       gpu_readiness_checked_unix_ms: now,
-      ...(look === undefined || look.state === 'absent' ? {} : { probe_failures: [`nvml: ${look.state}`] }),
+      ...(sample === undefined || sample.state === 'absent'
+        ? {}
+        : { probe_failures: [`nvml: ${sample.state}`] }),
     }
-  const { driverVersion, cudaVersion } = look
+  const { driverVersion, cudaVersion } = sample
   return {
     ...('value' in driverVersion ? { nvidia_driver_version: driverVersion.value } : {}),
     ...('value' in cudaVersion ? { cuda_driver_version: cudaVersion.value } : {}),
@@ -142,8 +144,8 @@ function driverFields(look: DriverLook | undefined, now: UnixMs): Partial<NodeRe
 }
 
 /** For people: the driver's own words, or what to do. */
-export const troubleOf = (look: Exclude<DriverLook, { state: 'ready' }>): string =>
-  look.state === 'outdated' ? 'restart this machine: its GPU driver was updated' : look.reason
+export const problemOf = (sample: Exclude<DriverSample, { state: 'ready' }>): string =>
+  sample.state === 'outdated' ? 'restart this machine: its GPU driver was updated' : sample.reason
 
 const ARCH: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' }
 

@@ -80,7 +80,7 @@ function verdictOn(gpu: Gpu, facts: GpuFacts): Verdict {
   const withheld = facts.withheld.find(
     (entry) => entry.uuid === device || entry.uuid === EVERY_DEVICE_OF[gpu.kind],
   )
-  if (gpu.trouble !== undefined) return verdict('withheld', gpu.trouble)
+  if (gpu.problem !== undefined) return verdict('withheld', gpu.problem)
   if (facts.isSilent(gpu.kind)) return verdict('withheld', 'gpu_driver_silent')
   if (withheld !== undefined) return verdict('withheld', withheld.reason)
   const health = facts.healthOf(device)

@@ -74,8 +74,8 @@ export class WithheldDevices {
     const before = this.entries.get(uuid)
     if (before === undefined && this.entries.size >= ENTRIES_MAX) return false
     const all = new Map([...(before?.processes ?? []), ...processes].map((one) => [one.pid, one]))
-    const isNews = before?.reason !== reason || before.detail !== detail
-    if (!isNews && all.size === before.processes.length) return false
+    const isUpdate = before?.reason !== reason || before.detail !== detail
+    if (!isUpdate && all.size === before.processes.length) return false
     this.entries.set(uuid, {
       uuid,
       reason,

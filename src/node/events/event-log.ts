@@ -156,7 +156,7 @@ export class EventLog implements EventSink {
       if (event !== undefined) {
         if (fits(event, query)) await report({ type: 'event', event })
       } else if (signal.aborted) return
-      else await this.news(signal)
+      else await this.nextChange(signal)
     }
   }
 
@@ -184,7 +184,7 @@ export class EventLog implements EventSink {
   }
 
   /** Resolves when an event was recorded or `signal` aborts. */
-  private news(signal: AbortSignal): Promise<void> {
+  private nextChange(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {
         this.waiting.delete(wake)

@@ -23,7 +23,7 @@ export const systemBackOff = (onWait?: BackOff['onWait']): BackOff => ({
   onWait,
 })
 
-/** Notes in the details of an error that the server may answer later. */
+/** Records in the details of an error that the server may answer later. */
 export function laterDetails(
   { statusCode, headers }: Pick<IncomingMessage, 'statusCode' | 'headers'>,
   nowUnixMs: number,

@@ -32,9 +32,9 @@ import {
   type Traits,
   verifyEnrolRequest,
 } from '../identity/index.ts'
-import type { AddressBook } from '../members/address-book.ts'
-import type { RosterBook } from '../members/roster-book.ts'
-import type { TraitBook } from '../members/trait-book.ts'
+import type { AddressTable } from '../members/address-table.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
+import type { TraitTable } from '../members/trait-table.ts'
 import type { ExpulsionDuties } from './expulsion-duties.ts'
 import { releaseNodeId } from './node-id-release.ts'
 
@@ -46,13 +46,13 @@ interface EnrolmentInit {
   readonly heldRootKey: () => SigningKey | undefined
   readonly authority: AuthorityClient
   readonly driver: AuthorityDriver
-  readonly book: RosterBook
-  readonly traits: TraitBook
+  readonly registry: MemberRegistry
+  readonly traits: TraitTable
   readonly members: () => readonly MemberView[]
   readonly isRetired: (peer: PeerId) => boolean
   readonly isOut: (peer: PeerId) => boolean
   readonly expulsions: Pick<ExpulsionDuties, 'hasEnded' | 'inviting'>
-  readonly addresses: AddressBook
+  readonly addresses: AddressTable
   readonly ownAddresses: () => readonly string[]
   readonly urls: () => readonly string[]
   readonly clock: Clock
@@ -89,7 +89,7 @@ export class Enrolment {
 
   private async inviteLike(name: string, { ttlMs, role, forMs }: InviteRequest): Promise<InviteView> {
     const { traits, members } = this.init
-    // The book hears only the records of other machines.
+    // The registry hears only the records of other machines.
     for (const { self, peer, record } of members()) if (self && record) traits.learn(peer, record)
     const model = traits.of(name)
     const admits = { role: role ?? model.role, ...(forMs && { forMs }) }
@@ -164,7 +164,7 @@ export class Enrolment {
     { admits }: InviteRecord,
     nowUnixMs: UnixMs,
   ): Promise<SignedCredential> {
-    const { identity, driver, authority, book } = this.init
+    const { identity, driver, authority, registry } = this.init
     const inUse = driver.machine.features()
     const unknown = inUse.filter((feature) => !features.includes(feature))
     if (unknown.length > 0) throw new CodedError('enrol.outdated', { features: unknown.join(', ') })
@@ -178,7 +178,7 @@ export class Enrolment {
     const entry: RosterEntry = { peer: peerId, nodeId, ...signed, addresses: [...addresses] }
     const { answer } = await authority.execute({ type: 'roster.admit', inviteId, entry }, COMMIT_DEADLINE_MS)
     const admitted = decodeRosterEntry(present(answer.data, 'the admitted roster entry'))
-    book.add([admitted])
+    registry.add([admitted])
     return admitted
   }
 
@@ -190,8 +190,8 @@ export class Enrolment {
 
   /** Includes the addresses at which each node was last seen, because the new machine has to dial one of them. */
   private roster() {
-    const { identity, book, addresses } = this.init
-    return book.list().map(({ peer, statement, signature }) => ({
+    const { identity, registry, addresses } = this.init
+    return registry.list().map(({ peer, statement, signature }) => ({
       statement,
       signature,
       addresses: [...(peer === identity.peerId ? this.init.ownAddresses() : addresses.addressesOf(peer))],

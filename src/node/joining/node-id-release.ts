@@ -18,7 +18,7 @@ import { knowsFeature, type MemberView } from '../../membership/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import { credentialOf } from '../data-dir/folder.ts'
 import { createInvite, endOfCredential, type Identity, issueCredential } from '../identity/index.ts'
-import type { RosterBook } from '../members/roster-book.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 
 const COMMIT_DEADLINE_MS = 5000
 const INVITE_TTL_MS = 60_000
@@ -28,7 +28,7 @@ const KEPT_CHARS = 55
 interface NodeIdReleaseInit {
   readonly identity: Identity
   readonly authority: Pick<AuthorityClient, 'execute'>
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly members: () => readonly MemberView[]
   readonly isRetired: (peer: PeerId) => boolean
   readonly clock: Clock
@@ -47,13 +47,13 @@ export async function releaseNodeId(
   by: Parameters<typeof issueCredential>[0],
   init: NodeIdReleaseInit,
 ): Promise<void> {
-  const { identity, book, clock, isRetired, logger } = init
-  const holder = book.everyone().find((entry) => entry.nodeId === wanted)
+  const { identity, registry, clock, isRetired, logger } = init
+  const holder = registry.everyone().find((entry) => entry.nodeId === wanted)
   if (holder === undefined || holder.peer === newcomer || !isRetired(holder.peer)) return
   refuseIfOutdated(wanted, init)
   const credential = credentialOf(identity, holder)
   const { peerId, roles, notBeforeUnixMs } = credential
-  const other = unusedNodeId(wanted, book)
+  const other = unusedNodeId(wanted, registry)
   // If a peer has two credentials, the later one counts, whatever the clocks of their issuers showed.
   const nowUnixMs = Math.max(clock.wall(), notBeforeUnixMs + LIMITS.credentialClockSkewMs + 1)
   const end = endOfCredential(credential)
@@ -82,17 +82,17 @@ function refuseIfOutdated(wanted: NodeId, { members, isRetired }: NodeIdReleaseI
 }
 
 /** `attic-old`, `attic-old-2`, … */
-function unusedNodeId(wanted: NodeId, book: RosterBook): NodeId {
+function unusedNodeId(wanted: NodeId, registry: MemberRegistry): NodeId {
   const stem = `${wanted.slice(0, KEPT_CHARS)}-old`
   for (let count = 1; ; count++) {
     const candidate = nodeId(count === 1 ? stem : `${stem}-${count}`)
-    if (!book.everyone().some((entry) => entry.nodeId === candidate)) return candidate
+    if (!registry.everyone().some((entry) => entry.nodeId === candidate)) return candidate
   }
 }
 
 async function admitAgain(
   entry: RosterEntry,
-  { identity, authority, book, authorityNow }: NodeIdReleaseInit,
+  { identity, authority, registry, authorityNow }: NodeIdReleaseInit,
 ): Promise<void> {
   // An entry is admitted with an invite. This one never leaves the node.
   const { record } = createInvite({
@@ -105,5 +105,5 @@ async function admitAgain(
   const expiresUnixMs = unixMs(record.expiresUnixMs)
   await authority.execute({ type: 'invite.create', inviteId, derivedKey, expiresUnixMs }, COMMIT_DEADLINE_MS)
   await authority.execute({ type: 'roster.admit', inviteId, entry }, COMMIT_DEADLINE_MS)
-  book.add([entry])
+  registry.add([entry])
 }

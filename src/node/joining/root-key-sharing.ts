@@ -20,7 +20,7 @@ import {
 } from '../../base/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
 import { type Identity, RootKeyRequest, type SigningKey, sealRootKey } from '../identity/index.ts'
-import type { RosterBook } from '../members/roster-book.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import { peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { ADMIN } from '../roles/role-table.ts'
@@ -41,7 +41,7 @@ interface RootKeySharingInit {
   readonly transport: Transport
   readonly scheduler: Scheduler
   readonly logger: Logger
-  readonly book: Pick<RosterBook, 'endRootKey'>
+  readonly registry: Pick<MemberRegistry, 'endRootKey'>
   /** Writes the key to disk; `undefined` deletes it there. */
   readonly keepRootKey: (rootKey: SigningKey | undefined) => Promise<void>
 }
@@ -95,7 +95,7 @@ export class RootKeySharing {
   }
 
   private poll(): void {
-    if (this.isOver) this.init.book.endRootKey()
+    if (this.isOver) this.init.registry.endRootKey()
     if (this.isBusy) return
     this.isBusy = true
     const work = this.isOver ? this.forget() : this.ask()

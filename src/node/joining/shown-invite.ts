@@ -21,14 +21,14 @@ import type { answerSearches } from '../../mdns/index.ts'
 import { randomWords, SCALAR_BYTES, ShownWords } from '../../words/index.ts'
 import type { WordsRequest, WordsView } from '../control/views/words-view.ts'
 import { parseInvite } from '../identity/index.ts'
-import type { RosterBook } from '../members/roster-book.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { ExpulsionDuties } from './expulsion-duties.ts'
 import { sealInvite } from './sealed-invite.ts'
 import { addressesIn, placesIn, SERVICE_TYPE } from './words-places.ts'
 
 /** How soon after the words have ended the node is silent again. */
-const LOOK_MS = 1000
+const POLL_MS = 1000
 const NAME_BYTES = 8
 
 interface ShownInviteInit {
@@ -37,7 +37,7 @@ interface ShownInviteInit {
   /** Where this node takes HTTP requests. */
   readonly urls: () => readonly string[]
   /** How an invite stands that this node has made. @throws CodedError `enrol.invite_malformed` */
-  readonly standing: (invite: string) => InviteStanding
+  readonly inviteState: (invite: string) => InviteState
   readonly answerSearches: typeof answerSearches
   readonly logger: Logger
 }
@@ -63,8 +63,8 @@ export class ShownInvite implements WordsHandler {
 
   /** @throws CodedError `enrol.invite_malformed` */
   async show({ invite, isNew }: WordsRequest): Promise<WordsView> {
-    const { clock, standing, urls } = this.init
-    const { expiresUnixMs } = standing(invite)
+    const { clock, inviteState, urls } = this.init
+    const { expiresUnixMs } = inviteState(invite)
     const none = { words: undefined, joined: undefined, expiresUnixMs, addresses: [] }
     if (isNew) {
       if (addressesIn(urls()).length === 0) return { ...none, ended: 'unreachable' }
@@ -114,11 +114,11 @@ export class ShownInvite implements WordsHandler {
       stopAnswers()
       return shown
     }
-    const stopLooks = scheduler.every(LOOK_MS, () => {
+    const stopPolls = scheduler.every(POLL_MS, () => {
       if (this.shown !== shown || this.endOf(shown) !== undefined) end()
     })
     const end = (): void => {
-      stopLooks()
+      stopPolls()
       stopAnswers()
     }
     this.beSilent = end
@@ -130,7 +130,7 @@ export class ShownInvite implements WordsHandler {
     return {
       words: ended === undefined ? shown.words.words : undefined,
       ended,
-      joined: this.init.standing(shown.invite).usedBy,
+      joined: this.init.inviteState(shown.invite).usedBy,
       expiresUnixMs: shown.untilUnixMs,
       addresses: addressesIn(this.init.urls()),
     }
@@ -138,8 +138,8 @@ export class ShownInvite implements WordsHandler {
 
   /** Why the words are not valid any more. */
   private endOf({ invite, until, words }: Shown): WordsView['ended'] {
-    const { clock, standing } = this.init
-    const { usedBy, expiresUnixMs } = standing(invite)
+    const { clock, inviteState } = this.init
+    const { usedBy, expiresUnixMs } = inviteState(invite)
     if (usedBy !== undefined) return 'joined'
     if (clock.now() >= until || clock.wall() >= expiresUnixMs) return 'expired'
     return words.isVoid ? 'guessed' : undefined
@@ -156,22 +156,22 @@ export class ShownInvite implements WordsHandler {
 interface Known {
   readonly self: PeerId
   readonly machine: AuthorityStateMachine
-  readonly book: Pick<RosterBook, 'nameOf'>
+  readonly registry: Pick<MemberRegistry, 'nameOf'>
   readonly expulsions: Pick<ExpulsionDuties, 'hasEnded'>
 }
 
-interface InviteStanding {
+interface InviteState {
   readonly expiresUnixMs: UnixMs
   /** The machine that has joined with it. */
   readonly usedBy: string | undefined
 }
 
 /** How an invite stands that this node has made. @throws CodedError `enrol.invite_malformed` */
-export function standingOf(invite: string, { self, machine, book, expulsions }: Known): InviteStanding {
+export function adminStateOf(invite: string, { self, machine, registry, expulsions }: Known): InviteState {
   const { inviteId, expiresUnixMs } = parseInvite(invite)
   // A follower may not have the invite yet, and then nobody has used it.
   const peer = machine.invite(inviteId)?.usedBy
   // After an expulsion, a member uses up all invites.
   if (peer === self || expulsions.hasEnded(inviteId)) return { expiresUnixMs: unixMs(0), usedBy: undefined }
-  return { expiresUnixMs, usedBy: peer && book.nameOf(peer) }
+  return { expiresUnixMs, usedBy: peer && registry.nameOf(peer) }
 }

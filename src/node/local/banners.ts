@@ -124,7 +124,7 @@ function clockBanners({ nodeId: node, clockAheadMs = 0 }: MeshMachineView): read
   return [problemOf(new CodedError('clock.apart', { clocks }))]
 }
 
-/** A clock that is unreliable by its setting, or under WSL2, is no news. */
+/** A clock that is unreliable by its setting, or under WSL2, is no problem. */
 function bootClockBanners({ nodeId: node, unreliableClock }: MeshMachineView): readonly BannerView[] {
   if (unreliableClock !== 'behind' && unreliableClock !== 'ahead') return []
   const fault = unreliableClock === 'behind' ? 'has stood still or runs slowly' : 'runs fast'

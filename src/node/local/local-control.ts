@@ -38,8 +38,8 @@ import { withheldView } from '../devices/withheld-devices.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Enrolment } from '../joining/enrolment.ts'
 import type { ShownInvite } from '../joining/shown-invite.ts'
+import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
 import { newOrder, orderView } from '../members/order-views.ts'
-import { noSuchNode, type RosterBook } from '../members/roster-book.ts'
 import type { Expelling } from '../mesh/expelling.ts'
 import type { TaskFolders } from '../mesh/hooks.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
@@ -107,7 +107,7 @@ const GPU_TIMEOUT_MS = 1000
 type CoreHandlers = Handlers<typeof CORE_CALLS>
 
 const NO_FOLDERS: TaskFolders = {
-  look: async (request) => {
+  scan: async (request) => {
     if (request.folder !== undefined)
       throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
     return { request, sent: undefined }
@@ -121,7 +121,7 @@ interface LocalControlInit {
   /** When a machine was last seen before this node started. */
   readonly seenBefore: (node: NodeId) => number | undefined
   readonly node: MeshNode
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly config: NodeConfig
   readonly clock: Clock
   readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId; readonly scopeId: ScopeId }
@@ -214,13 +214,13 @@ export class LocalControl implements CoreHandlers {
   }
 
   private nodesUnder(authority: AuthorityView): readonly NodeView[] {
-    const { node, clock, book } = this.init
-    const { standing } = node.orders
+    const { node, clock, registry } = this.init
+    const { adminState } = node.orders
     const linkOf = (peer: PeerId) => node.links.linkOf(peer)
     const diskOf = (peer: PeerId) => node.disks.stateOf(peer)
     const updateOf = (peer: PeerId) => node.features.updateOf(peer)
     const losesLong = (peer: PeerId) => node.hooks.all('losesLongMessagesTo').some((loses) => loses(peer))
-    const views = { linkOf, losesLong, standing, clocks: node.wallClocks, diskOf, updateOf, book }
+    const views = { linkOf, losesLong, adminState, clocks: node.wallClocks, diskOf, updateOf, registry }
     const mesh = { now: clock.now(), authority, runningHere: node.worker.running, ...views }
     const machines = node.membership.members().map((member) => {
       const { state = 'not_woken' } = node.hooks.one('sleepers')?.of(member.peer)?.sleep ?? {}
@@ -230,7 +230,7 @@ export class LocalControl implements CoreHandlers {
         ? view
         : { ...view, lastSeenAgoMs: Math.max(0, clock.wall() - seenUnixMs) }
     })
-    return [...machines, ...legacyNodeViews(node, machines, standing)]
+    return [...machines, ...legacyNodeViews(node, machines, adminState)]
   }
 
   async leases(): Promise<readonly LeaseView[]> {
@@ -344,15 +344,15 @@ export class LocalControl implements CoreHandlers {
 
   async order(asked: OrderRequest): Promise<OrderView> {
     const request = { ...asked, node: this.existing(asked.node) }
-    const { node, book, clock } = this.init
+    const { node, registry, clock } = this.init
     const subject =
-      book.peerOf(request.node) ??
-      book.list().find(({ peer }) => peer === request.node)?.peer ??
+      registry.peerOf(request.node) ??
+      registry.list().find(({ peer }) => peer === request.node)?.peer ??
       node.authority.machine.peerOf(request.node)
-    if (subject === undefined) throw noSuchNode(request.node, book.names())
+    if (subject === undefined) throw noSuchNode(request.node, registry.names())
     if (request.field === 'freeze') {
-      if (!book.isKnown(subject)) throw new CodedError('fleet.no_machine', { node: request.node })
-      if (request.on || !node.orders.standing(subject).hasFreezeOrder) node.features.refuseIfLacked('fleet')
+      if (!registry.isKnown(subject)) throw new CodedError('fleet.no_machine', { node: request.node })
+      if (request.on || !node.orders.adminState(subject).hasFreezeOrder) node.features.refuseIfLacked('fleet')
     }
     const { order, having } = await node.orders.giveToAll(
       newOrder(subject, request, clock.wall()),
@@ -360,7 +360,7 @@ export class LocalControl implements CoreHandlers {
     )
     const others = node.membership
       .members()
-      .filter(({ self, peer }) => !self && (peer === subject || !node.orders.standing(peer).isRetired))
+      .filter(({ self, peer }) => !self && (peer === subject || !node.orders.adminState(peer).isRetired))
     const names = (hasIt: boolean): readonly NodeId[] =>
       others.filter(({ peer }) => having.includes(peer) === hasIt).map(({ nodeId }) => nodeId)
     return { ...orderView(order, this.nameOf), confirmed: names(true), unconfirmed: names(false) }
@@ -516,20 +516,20 @@ export class LocalControl implements CoreHandlers {
   }
 
   readonly retry: CoreHandlers['retry'] = async (id, request) => {
-    const { task, homecoming } = this.submission(id)
+    const { task, resultDownload } = this.submission(id)
     const repeated = repeatedTask(task.record, request)
-    await homecoming.checkpoints(true)
+    await resultDownload.checkpoints(true)
     return this.submit(repeated)
   }
 
   /** Checks a request, stores its secrets and scans its folder, before `submit` makes the task. */
   private admit<Result>(
     asked: RunRequest,
-    submit: (request: RunRequest, sent: Awaited<ReturnType<TaskFolders['look']>>['sent']) => Promise<Result>,
+    submit: (request: RunRequest, sent: Awaited<ReturnType<TaskFolders['scan']>>['sent']) => Promise<Result>,
   ): Promise<Result> {
     const accepted = this.accepted(asked)
     const scanned = async (request: RunRequest): Promise<Result> => {
-      const found = await this.folders.look(request)
+      const found = await this.folders.scan(request)
       return await submit(found.request, found.sent)
     }
     if (accepted.secrets === undefined) return scanned(accepted)
@@ -558,10 +558,10 @@ export class LocalControl implements CoreHandlers {
   accepted(given: RunRequest): RunRequest {
     const asked = this.init.node.hooks.all('admit').reduce((request, admit) => admit(request), given)
     const request = { ...asked, on: asked.on === undefined ? undefined : this.existing(asked.on) }
-    const { config, book, self } = this.init
+    const { config, registry, self } = this.init
     if (config.witness) throw new CodedError('node.witness')
     const { on, demand = {} } = request
-    const known = book.names()
+    const known = registry.names()
     if (asked.machines !== undefined) {
       if (!config.hasGroups) throw new CodedError('task.groups_off')
       if (pickLauncher(asked) && !this.init.node.hooks.one('rankCommand'))
@@ -579,9 +579,9 @@ export class LocalControl implements CoreHandlers {
 
   /** The name of the requested node, or the given text when there is no such node. */
   existing(typed: string): string {
-    const { node, book } = this.init
+    const { node, registry } = this.init
     const clients = [...node.authority.machine.legacy.nodes.values()].map(({ nodeId }) => nodeId)
-    return nameAmong(typed, [...book.names(), ...clients]) ?? typed
+    return nameAmong(typed, [...registry.names(), ...clients]) ?? typed
   }
 
   private aboutExisting(query: EventQuery): EventQuery {

@@ -1,15 +1,15 @@
 import { type LegacyNode, legacyPeer } from '../../authority/index.ts'
 import { CodedError, type NodeId, type PeerId, type Role, type UnixMs, unixMs } from '../../base/index.ts'
 import { momentText } from '../../base/values/index.ts'
-import type { MemberView, NodeRecord, Standing } from '../../membership/index.ts'
+import type { AdminState, MemberView, NodeRecord } from '../../membership/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
 import type { AuthorityViewBody } from '../authority/authority-protocol.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { LeaseView } from '../control/views/lease-view.ts'
 import type { AuthorityView, MemberStatus, NodeView, StatusView } from '../control/views/node-view.ts'
 import type { LinkState } from '../members/link-watch.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import { nodeOrdersView } from '../members/order-views.ts'
-import type { RosterBook } from '../members/roster-book.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 import type { WallClocks } from '../peers/wall-clocks.ts'
 
@@ -83,15 +83,15 @@ export function clocksApart({
 }
 
 /** Tells the owner that the time of this machine in the mesh is over. */
-export function endWarnings({ node, book, self, dataDir: path }: EndParts): readonly string[] {
-  const end = book.endOf(self.peerId)
+export function endWarnings({ node, registry, self, dataDir: path }: EndParts): readonly string[] {
+  const end = registry.endOf(self.peerId)
   if (end === undefined || end > node.authorityNow) return []
   return [new CodedError('node.ended', { path, end: momentText(end) }).message]
 }
 
 interface EndParts {
   readonly node: Pick<MeshNode, 'authorityNow'>
-  readonly book: Pick<RosterBook, 'endOf'>
+  readonly registry: Pick<MemberRegistry, 'endOf'>
   readonly self: { readonly peerId: PeerId }
   readonly dataDir: string
 }
@@ -123,11 +123,11 @@ export function nodeView(
     runningHere: number
     linkOf: (peer: PeerId) => LinkState | undefined
     losesLong: (peer: PeerId) => boolean
-    standing: (peer: PeerId) => Standing
+    adminState: (peer: PeerId) => AdminState
     clocks: Pick<WallClocks, 'aheadMs'>
     diskOf: (peer: PeerId) => NodeView['disk']
     updateOf: (peer: PeerId) => NodeView['update']
-    book: Pick<RosterBook, 'roleOf' | 'endOf'>
+    registry: Pick<MemberRegistry, 'roleOf' | 'endOf'>
   },
 ): NodeView {
   const { peer, nodeId, self, status, incarnation, record, lastSeen } = member
@@ -142,9 +142,9 @@ export function nodeView(
     incarnation,
     lastSeenAgoMs: self ? 0 : lastSeen === undefined ? undefined : Math.max(0, mesh.now - lastSeen),
     authority: partOf(nodeId, { leader, voters, learners }),
-    ...lesserRole(mesh.book.roleOf(peer)),
+    ...lesserRole(mesh.registry.roleOf(peer)),
     fleetRole: record?.fleet_role ?? undefined,
-    untilUnixMs: mesh.book.endOf(peer),
+    untilUnixMs: mesh.registry.endOf(peer),
     remoteExecute: record?.remote_execute === true,
     ...(record?.no_commands && { runsNoCommands: true }),
     ...(record?.laptop && { isLaptop: true }),
@@ -162,7 +162,7 @@ export function nodeView(
     disk: mesh.diskOf(peer),
     update: mesh.updateOf(peer),
     link: self ? undefined : linkView(member, mesh.linkOf(peer), mesh.losesLong(peer)),
-    orders: nodeOrdersView(mesh.standing(peer), record),
+    orders: nodeOrdersView(mesh.adminState(peer), record),
     gpusWithheld: (record?.gpus_withheld ?? []).map(({ uuid, reason, since_unix_ms: since }) => ({
       uuid,
       reason,
@@ -178,18 +178,18 @@ export function nodeView(
 export function legacyNodeViews(
   { authority, authorityNow }: Pick<MeshNode, 'authority' | 'authorityNow'>,
   machines: readonly NodeView[],
-  standing: (peer: PeerId) => Standing,
+  adminState: (peer: PeerId) => AdminState,
 ): readonly NodeView[] {
   const names = new Set<string>(machines.map(({ nodeId }) => nodeId))
   const joined = [...authority.machine.legacy.nodes.values()].filter(({ nodeId }) => !names.has(nodeId))
-  return joined.map((one) => legacyNodeView(one, authorityNow, standing))
+  return joined.map((one) => legacyNodeView(one, authorityNow, adminState))
 }
 
 /** A node that joined over HTTP, with its own statements, which no probe has checked. */
 function legacyNodeView(
   { nodeId, since, seenUnixMs, record }: LegacyNode,
   now: UnixMs,
-  standing: (peer: PeerId) => Standing,
+  adminState: (peer: PeerId) => AdminState,
 ): NodeView {
   const { version, listen_addr: address } = record
   const peerId = legacyPeer(since)
@@ -208,7 +208,7 @@ function legacyNodeView(
     version: typeof version === 'string' ? version : undefined,
     link: undefined,
     // The node has no record of its own about orders, so there is nothing to confirm.
-    orders: { ...nodeOrdersView(standing(peerId), undefined), isFollowed: true },
+    orders: { ...nodeOrdersView(adminState(peerId), undefined), isFollowed: true },
     gpusWithheld: [],
   }
 }

@@ -4,27 +4,27 @@ import { type MetaStore, savedItems } from '../../store/index.ts'
 import { type Identity, orderKeysOf } from '../identity/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { LegacySubjects } from './legacy-subjects.ts'
+import type { MemberRegistry } from './member-registry.ts'
 import type { OrderKeys } from './order-judge.ts'
 import { OrdersDriver, type OrdersDriverInit } from './orders-driver.ts'
-import type { RosterBook } from './roster-book.ts'
 
 /** Creates the driver from the parts of a node. */
 export function createOrders(
   init: Omit<OrdersDriverInit, 'scopeId' | 'keys' | 'roster' | 'legacy' | 'rpc' | 'saved' | 'save'> & {
     readonly identity: Pick<Identity, 'scopeId' | 'key'>
-    readonly book: RosterBook
+    readonly registry: MemberRegistry
     readonly stores: { readonly meta: MetaStore }
     readonly orderKeys?: OrderKeys
   },
   rpc: Rpc,
   legacy: LegacySubjects,
 ): OrdersDriver {
-  const { identity, book, stores, logger } = init
+  const { identity, registry, stores, logger } = init
   return new OrdersDriver({
     ...init,
     scopeId: identity.scopeId,
     keys: init.orderKeys ?? orderKeysOf(identity.key),
-    roster: book,
+    roster: registry,
     legacy,
     rpc,
     random: init.random.fork(),

@@ -7,16 +7,16 @@
 import { type AuthorityStateMachine, type LegacyNode, sinceOf } from '../../authority/index.ts'
 import type { PeerId, UnixMs } from '../../base/index.ts'
 import {
-  type Obstacle,
+  type AdminState,
+  type Blocker,
+  blockerOf,
   type OrderField,
   type OrderStatement,
-  obstacleOf,
-  type Standing,
 } from '../../membership/index.ts'
 
 /** The orders that this node knows. */
 interface OrdersInForce {
-  readonly standing: (subject: PeerId) => Standing
+  readonly adminState: (subject: PeerId) => AdminState
   readonly says: (subject: PeerId, field: OrderField) => OrderStatement | undefined
 }
 
@@ -39,10 +39,10 @@ export class LegacySubjects {
   }
 
   /** The reason why the node with this name gets no work. */
-  obstacleOf(nodeId: string, orders: OrdersInForce, now: UnixMs): Obstacle | undefined {
+  blockerOf(nodeId: string, orders: OrdersInForce, now: UnixMs): Blocker | undefined {
     const peer = this.machine.peerOf(nodeId)
     if (peer === undefined) return undefined
-    const ordered = obstacleOf(orders.standing(peer))
+    const ordered = blockerOf(orders.adminState(peer))
     if (ordered !== undefined) return ordered
     const node = this.machine.legacy.nodes.get(nodeId)
     if (node === undefined || !isInMaintenance(node, now)) return undefined

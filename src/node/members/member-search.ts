@@ -15,8 +15,8 @@ import { readTailnet, type Tailnet, type TailnetMachine } from '../../net/tailsc
 import { memberAddressOf, SETTINGS, type WholeConfig } from '../config/index.ts'
 import { nodeIdOfHost } from '../identity/index.ts'
 import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
-import type { AddressBook } from './address-book.ts'
-import type { RosterBook } from './roster-book.ts'
+import type { AddressTable } from './address-table.ts'
+import type { MemberRegistry } from './member-registry.ts'
 
 const POLL_MS = 2000
 /** While a member is missing. */
@@ -28,8 +28,8 @@ const ANSWER_MS = 400
 interface MemberSearchInit {
   readonly identity: { readonly scopeId: ScopeId; readonly peerId: PeerId }
   readonly config: Pick<WholeConfig, 'memberAddresses' | 'proxy' | 'tailscaleSocket'>
-  readonly book: RosterBook
-  readonly addresses: AddressBook
+  readonly registry: MemberRegistry
+  readonly addresses: AddressTable
   readonly network: { missingPeers(): readonly PeerId[]; addresses(): readonly string[] }
   readonly isolation: { isCut(): boolean }
   readonly scheduler: Scheduler
@@ -81,17 +81,17 @@ export class MemberSearch {
 
   /** Those of `peer.addresses`. */
   givenAddressesOf(peer: PeerId): readonly string[] {
-    const { config, book } = this.init
+    const { config, registry } = this.init
     return config.memberAddresses
       .map(memberAddressOf)
-      .filter(({ name }) => name === book.nodeIdOf(peer))
+      .filter(({ name }) => name === registry.nodeIdOf(peer))
       .map(({ host, port }) => tcpAddress(host, port === undefined ? this.portOf(peer) : Number(port)))
   }
 
   /** The machines of the tailnet that may be this member. */
   machinesOf(peer: PeerId): readonly TailnetMachine[] {
-    const { addresses, book } = this.init
-    const name = book.nodeIdOf(peer)
+    const { addresses, registry } = this.init
+    const name = registry.nodeIdOf(peer)
     if (this.tailnet === undefined || name === undefined) return []
     const { former, unused, hostname } = addresses.hintsOf(peer)
     const hosts = [...addresses.addressesOf(peer), ...unused, ...former].map((one) => endpointOf(one)?.host)

@@ -41,16 +41,16 @@ import type { RecordSigner } from '../identity/index.ts'
 import { DemandQueue } from '../transport/demand-queue.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import type { LinkWatch } from './link-watch.ts'
-import type { RosterBook } from './roster-book.ts'
+import type { MemberRegistry } from './member-registry.ts'
 
 /** How soon a change of this node's own record is noticed, for instance of its running tasks or its addresses. */
-const RECORD_LOOK_MS = 1000
+const RECORD_POLL_MS = 1000
 /** In practice something is always due sooner, and the runtime's timers must not overflow. */
-const LOOK_MS_MAX = 60_000
+const POLL_MS_MAX = 60_000
 
 interface MembershipDriverInit {
   readonly transport: Transport
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly random: Random
@@ -58,7 +58,7 @@ interface MembershipDriverInit {
   /** Higher than in every earlier run of this node, and on disk. */
   readonly life: number
   /** Resolves when the number is on disk. */
-  readonly keepLife: (life: number) => Promise<void>
+  readonly keepGeneration: (life: number) => Promise<void>
   readonly options: MembershipOptions
   readonly farOptions?: MembershipOptions
   /** The clock that ends the membership of machines that were invited for a time. */
@@ -86,14 +86,14 @@ export class MembershipDriver {
   /** Effects wait until the new number of this run is on disk. */
   private isHeld = false
   private armed: { readonly at: BootMs; readonly cancel: StopTimer } | undefined
-  private cancelLook: StopTimer | undefined
+  private cancelPoll: StopTimer | undefined
   private lastRecord = ''
   private lastCounters = ''
   private isStopped = false
 
   constructor(init: MembershipDriverInit) {
     this.init = init
-    const { transport, scheduler, book } = init
+    const { transport, scheduler, registry } = init
     this.endTimes()
     this.core = this.createCore()
     this.outbox = new DemandQueue(transport, scheduler, 'membership')
@@ -112,8 +112,8 @@ export class MembershipDriver {
       else this.step({ type: 'connection_closed', peer, byPeer: event.byPeer })
     })
     const rosterChanged = (): void => this.step({ type: 'roster', roster: this.roster() })
-    book.onAdded(rosterChanged)
-    book.onGone(rosterChanged)
+    registry.onAdded(rosterChanged)
+    registry.onGone(rosterChanged)
   }
 
   members(): readonly MemberView[] {
@@ -150,7 +150,7 @@ export class MembershipDriver {
   start(): void {
     this.refreshRecord()
     this.tick()
-    this.cancelLook = this.init.scheduler.every(RECORD_LOOK_MS, () => {
+    this.cancelPoll = this.init.scheduler.every(RECORD_POLL_MS, () => {
       this.endTimes()
       this.refreshRecord()
     })
@@ -158,15 +158,15 @@ export class MembershipDriver {
 
   /** Says goodbye, so that the other nodes need not suspect this one. */
   stop(): void {
-    this.cancelLook?.()
+    this.cancelPoll?.()
     this.step({ type: 'leave' })
     this.isStopped = true
     this.armed?.cancel()
   }
 
   private endTimes(): void {
-    const { book, transport, authorityNow } = this.init
-    book.endTimes(authorityNow(), transport.self)
+    const { registry, transport, authorityNow } = this.init
+    registry.endTimes(authorityNow(), transport.self)
   }
 
   private createCore(): Membership {
@@ -254,7 +254,7 @@ export class MembershipDriver {
   private arm(): void {
     const { clock, scheduler } = this.init
     const now = clock.now()
-    const at = Math.min(this.core.dueAt, now + LOOK_MS_MAX) as BootMs
+    const at = Math.min(this.core.dueAt, now + POLL_MS_MAX) as BootMs
     if (this.armed !== undefined && this.armed.at <= at) return
     this.armed?.cancel()
     // Rounded up to whole milliseconds, because the runtime's timers round down and would fire too early.
@@ -288,7 +288,7 @@ export class MembershipDriver {
         this.init.onRecord(effect.peer, effect.record)
         return
       case 'life':
-        void this.takeLife(effect.life)
+        void this.takeGeneration(effect.life)
         return
       case 'link_fault':
         links.faultChanged(effect.peer, effect.fault)
@@ -325,11 +325,11 @@ export class MembershipDriver {
    * The mesh remembers a higher number for this node's run than its disk does, and the core has taken one above that.
    * It must be on disk before any other effect is carried out, so that no number is ever used twice.
    */
-  private async takeLife(life: number): Promise<void> {
+  private async takeGeneration(life: number): Promise<void> {
     this.init.logger.warn({ life }, 'the mesh remembers a later start of this node than its disk does')
     this.isHeld = true
     try {
-      await this.init.keepLife(life)
+      await this.init.keepGeneration(life)
     } catch (thrown) {
       return this.init.fatal(toCodedError(thrown))
     }
@@ -338,6 +338,6 @@ export class MembershipDriver {
   }
 
   private roster(): MemberRoster {
-    return new Map(this.init.book.list().map((entry) => [entry.peer, nodeId(entry.nodeId)]))
+    return new Map(this.init.registry.list().map((entry) => [entry.peer, nodeId(entry.nodeId)]))
   }
 }

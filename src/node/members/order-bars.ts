@@ -4,22 +4,22 @@
  */
 import type { ClientCommand } from '../../authority/index.ts'
 import { CodedError, type ErrorCode, type PeerId, type UnixMs } from '../../base/index.ts'
-import { endOf, type Obstacle, obstacleOf, type Standing } from '../../membership/index.ts'
+import { type AdminState, type Blocker, blockerOf, endOf } from '../../membership/index.ts'
 
 const CODES = {
   quarantined: 'lease.holder_quarantined',
   retired: 'lease.holder_retired',
   maintenance: 'lease.holder_in_maintenance',
-} as const satisfies Record<Obstacle, ErrorCode>
+} as const satisfies Record<Blocker, ErrorCode>
 
 /** The admin order for which the authority refused a lease; `undefined` for other refusals. */
-export function obstacleOfRefusal(code: ErrorCode): Obstacle | undefined {
-  return (['quarantined', 'retired', 'maintenance'] as const).find((obstacle) => CODES[obstacle] === code)
+export function blockerOfRefusal(code: ErrorCode): Blocker | undefined {
+  return (['quarantined', 'retired', 'maintenance'] as const).find((blocker) => CODES[blocker] === code)
 }
 
 interface OrdersInForce {
-  readonly standing: (peer: PeerId) => Standing
-  readonly obstacleOfClaimer: (nodeId: string) => Obstacle | undefined
+  readonly adminState: (peer: PeerId) => AdminState
+  readonly blockerOfClaimer: (nodeId: string) => Blocker | undefined
   readonly nameOf: (peer: PeerId) => string
   readonly now: UnixMs
 }
@@ -30,22 +30,22 @@ interface OrdersInForce {
  * @throws CodedError `lease.holder_quarantined`, `lease.holder_retired`, `lease.holder_in_maintenance`
  */
 export function refuseBarredHolder(from: PeerId, command: ClientCommand, orders: OrdersInForce): void {
-  const refuse = (holder: string, obstacle: Obstacle | undefined): void => {
-    if (obstacle !== undefined) throw new CodedError(CODES[obstacle], { holder })
+  const refuse = (holder: string, blocker: Blocker | undefined): void => {
+    if (blocker !== undefined) throw new CodedError(CODES[blocker], { holder })
   }
   switch (command.type) {
     case 'lease.grant':
-      return refuse(orders.nameOf(command.holder), obstacleOf(orders.standing(command.holder)))
+      return refuse(orders.nameOf(command.holder), blockerOf(orders.adminState(command.holder)))
     case 'schedule.lease':
-      return refuse(orders.nameOf(from), obstacleOf(orders.standing(from)))
+      return refuse(orders.nameOf(from), blockerOf(orders.adminState(from)))
     case 'lease.renew':
-      return refuse(orders.nameOf(from), endOf(orders.standing(from), orders.now))
+      return refuse(orders.nameOf(from), endOf(orders.adminState(from), orders.now))
     // The legacy HTTP contract has no drain: a node in maintenance cannot renew either.
     case 'exec.grant':
     case 'exec.renew':
     case 'mail.claim':
     case 'mail.renew':
-      return refuse(command.claimer, orders.obstacleOfClaimer(command.claimer))
+      return refuse(command.claimer, orders.blockerOfClaimer(command.claimer))
     default:
       return
   }

@@ -4,14 +4,14 @@
  *
  * An issuer or subject that this node does not know *yet* is not an offence. The roster and orders travel separately,
  * so an order may arrive before the credential of the node that it is about. Such an order is left out, and asked for
- * again when the roster has grown. Whether an expelled issuer still counts is decided in the order book.
+ * again when the roster has grown. Whether an expelled issuer still counts is decided in the order table.
  */
 
 import { CodedError, LIMITS, type PeerId, type ScopeId } from '../../base/index.ts'
 import { type Order, type OrderStatement, readOrder, type SignedOrder } from '../../membership/index.ts'
 import { ROLE_TABLE, type Roles } from '../roles/role-table.ts'
 import type { LegacySubjects } from './legacy-subjects.ts'
-import type { RosterBook } from './roster-book.ts'
+import type { MemberRegistry } from './member-registry.ts'
 
 /** Signs as this node, and checks the signatures of all nodes. It is passed in, because a simulation has no keys. */
 export interface OrderKeys {
@@ -35,7 +35,7 @@ type Judgement =
 
 export interface OrderJudgeInit {
   readonly scopeId: ScopeId
-  readonly roster: Pick<RosterBook, 'isKnown' | 'roleOf'>
+  readonly roster: Pick<MemberRegistry, 'isKnown' | 'roleOf'>
   readonly legacy: Pick<LegacySubjects, 'isThere'>
   readonly keys: OrderKeys
 }

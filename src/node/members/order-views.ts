@@ -1,7 +1,7 @@
 /** Admin orders as they appear in a node's record and to people. */
 
 import type { NodeId, PeerId, UnixMs } from '../../base/index.ts'
-import { isFrozen, type NodeRecord, type Order, type Standing } from '../../membership/index.ts'
+import { type AdminState, isFrozen, type NodeRecord, type Order } from '../../membership/index.ts'
 import type { NodeOrdersView } from '../control/views/node-view.ts'
 import type { OrderRequest, OrderView } from '../control/views/order-view.ts'
 import type { NewOrder } from './new-order.ts'
@@ -14,7 +14,7 @@ export function ownOrderFields({
   isQuarantined,
   isRetired,
   maintenance,
-}: Standing): Pick<NodeRecord, 'quarantined' | 'maintenance' | 'maintenance_until_unix_ms'> {
+}: AdminState): Pick<NodeRecord, 'quarantined' | 'maintenance' | 'maintenance_until_unix_ms'> {
   return {
     quarantined: isQuarantined || isRetired,
     maintenance: maintenance !== undefined,
@@ -23,13 +23,13 @@ export function ownOrderFields({
 }
 
 /** @param record the node's own record; `undefined` when nothing was ever heard of it. */
-export function nodeOrdersView(standing: Standing, record: NodeRecord | undefined): NodeOrdersView {
-  const { isQuarantined: quarantined, isRetired: retired, maintenance } = standing
-  const own = ownOrderFields(standing)
+export function nodeOrdersView(adminState: AdminState, record: NodeRecord | undefined): NodeOrdersView {
+  const { isQuarantined: quarantined, isRetired: retired, maintenance } = adminState
+  const own = ownOrderFields(adminState)
   return {
     quarantined,
     retired,
-    ...(isFrozen(standing, record?.fleet_role) && { frozen: true }),
+    ...(isFrozen(adminState, record?.fleet_role) && { frozen: true }),
     maintenance: maintenance !== undefined,
     maintenanceUntilUnixMs: maintenance?.untilUnixMs,
     drainDeadlineUnixMs: maintenance?.drainDeadlineUnixMs,

@@ -21,18 +21,18 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import {
+  type AdminState,
   type Expulsion,
   encodeGossip,
   encodeStatement,
   type Order,
-  OrderBook,
   type OrderField,
   type OrderStatement,
   type OrdersGossip,
+  OrderTable,
   orderId,
   readOrder,
   type SignedOrder,
-  type Standing,
 } from '../../membership/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Rpc } from '../peers/rpc.ts'
@@ -40,11 +40,11 @@ import type { WallClocks } from '../peers/wall-clocks.ts'
 import type { Guard } from '../roles/rights.ts'
 import { type Scheduler, type StopTimer, sleep, type Transport } from '../transport/ports.ts'
 import type { LegacySubjects } from './legacy-subjects.ts'
+import type { MemberRegistry } from './member-registry.ts'
 import { checkTimes, type NewOrder } from './new-order.ts'
 import { refuseBarredHolder } from './order-bars.ts'
 import { judgeOrder, type Objection, type OrderJudgeInit, rolesForOrder, tryRead } from './order-judge.ts'
 import { OrdersExchange } from './orders-exchange.ts'
-import type { RosterBook } from './roster-book.ts'
 
 /**
  * The longest time for which an order stays unknown when the other ways have failed. It is about as long as a person
@@ -66,7 +66,7 @@ const AUDIT_EVERY_MS = 1000
 type Refusal = Objection | 'malformed' | 'older' | 'full'
 
 export interface OrdersDriverInit extends OrderJudgeInit {
-  readonly roster: RosterBook
+  readonly roster: MemberRegistry
   readonly rights: Guard
   readonly rpc: Rpc
   readonly transport: Transport
@@ -89,7 +89,7 @@ interface Invites {
 
 export class OrdersDriver {
   private readonly init: OrdersDriverInit
-  private readonly book: OrderBook
+  private readonly registry: OrderTable
   private readonly exchange: OrdersExchange
   private readonly refusals = new Map<Refusal, { count: number; saidAt: number }>()
   /** Orders to publish, unless another node publishes them first; by the text of their ids. */
@@ -102,29 +102,29 @@ export class OrdersDriver {
 
   constructor(init: OrdersDriverInit) {
     this.init = init
-    this.book = new OrderBook(
+    this.registry = new OrderTable(
       (issuer, time) => init.clocks.here(issuer, time),
       init.transport.self,
       (peer) => init.roster.isKnown(peer),
     )
     for (const signed of init.saved) {
       const order = tryRead(signed)
-      if (order !== undefined) this.book.merge(order)
+      if (order !== undefined) this.registry.merge(order)
     }
     this.expel()
     this.exchange = new OrdersExchange({
       rpc: init.rpc,
       transport: init.transport,
       logger: init.logger,
-      book: this.book,
+      registry: this.registry,
       take: (from, orders, how) => {
-        const news = this.take(from, orders)
-        if (how === 'exchanged') this.relay(news)
-        return news.length
+        const updates = this.take(from, orders)
+        if (how === 'exchanged') this.relay(updates)
+        return updates.length
       },
     })
     init.roster.onAdded(() => {
-      if (this.book.judge()) this.expel()
+      if (this.registry.judge()) this.expel()
       if (!this.lacksRoster) return
       this.lacksRoster = false
       for (const peer of init.transport.connectedPeers()) void this.exchange.meet(peer)
@@ -145,14 +145,14 @@ export class OrdersDriver {
   }
 
   /** How the known orders affect a node now. */
-  readonly standing = (subject: PeerId): Standing => {
-    const standing = this.book.standing(subject, this.init.clock.wall())
-    return this.init.roster.hasEnded(subject) ? { ...standing, isRetired: true } : standing
+  readonly adminState = (subject: PeerId): AdminState => {
+    const adminState = this.registry.adminState(subject, this.init.clock.wall())
+    return this.init.roster.hasEnded(subject) ? { ...adminState, isRetired: true } : adminState
   }
 
   /**
    * The leader calls this before it proposes.
-   * @throws CodedError as `refuseBarredHolder`, `ExpulsionDuties.refuseEnded` and `RosterBook.checkAdmission`
+   * @throws CodedError as `refuseBarredHolder`, `ExpulsionDuties.refuseEnded` and `MemberRegistry.checkAdmission`
    */
   refuseBarred(from: PeerId, command: ClientCommand, invites: Invites): void {
     invites.refuseEnded(command)
@@ -160,8 +160,8 @@ export class OrdersDriver {
     if (command.type === 'roster.admit') roster.checkAdmission(command.entry)
     const now = clock.wall()
     refuseBarredHolder(from, command, {
-      standing: this.standing,
-      obstacleOfClaimer: (nodeId) => legacy.obstacleOf(nodeId, this, now),
+      adminState: this.adminState,
+      blockerOfClaimer: (nodeId) => legacy.blockerOf(nodeId, this, now),
       nameOf: (peer) => this.nameOf(peer) ?? peer,
       now,
     })
@@ -169,19 +169,19 @@ export class OrdersDriver {
 
   /** The newest order about one field of a node, which may be one that lifts another. */
   readonly says = (subject: PeerId, field: OrderField): OrderStatement | undefined =>
-    this.book.says(subject, field)
+    this.registry.says(subject, field)
 
   list(): readonly Order[] {
-    return this.book.list()
+    return this.registry.list()
   }
 
   /** All expulsions that this node knows, including those that do not count. */
   expulsions(): readonly Expulsion[] {
-    return this.book.expulsions()
+    return this.registry.expulsions()
   }
 
   /** Whether the machine is expelled, or its time in the mesh is over. */
-  readonly isOut = (peer: PeerId): boolean => this.book.isOut(peer) || this.init.roster.hasEnded(peer)
+  readonly isOut = (peer: PeerId): boolean => this.registry.isOut(peer) || this.init.roster.hasEnded(peer)
 
   /** Whether the machine has expelled itself. */
   hasLeft(peer: PeerId): boolean {
@@ -221,11 +221,11 @@ export class OrdersDriver {
   /** Legacy nodes have left, so the orders about them are removed. */
   forgetGone(): void {
     const gone = new Set(
-      this.book
+      this.registry
         .list()
         .flatMap(({ says }) => (this.init.legacy.isThere(says.subject) === false ? [says.subject] : [])),
     )
-    for (const subject of gone) this.book.forget(subject)
+    for (const subject of gone) this.registry.forget(subject)
     if (gone.size > 0) this.save().catch(() => undefined)
   }
 
@@ -239,7 +239,7 @@ export class OrdersDriver {
     if (refusal !== undefined) throw refusal
     const now = clock.wall()
     checkTimes(wanted, now)
-    const time = this.book.nextTime(now)
+    const time = this.registry.nextTime(now)
     if (time.wallMs > LIMITS.orderTimeUnixMsMax)
       throw new CodedError('limit.exceeded', {
         what: 'the time of the order',
@@ -248,7 +248,7 @@ export class OrdersDriver {
       })
     const statement = encodeStatement({ version: 1, scopeId, issuer, ...wanted, ...time } as OrderStatement)
     const order = readOrder({ statement, signature: keys.sign(statement) })
-    if (this.book.merge(order) === 'full')
+    if (this.registry.merge(order) === 'full')
       throw new CodedError('limit.exceeded', {
         what: 'number of admin orders',
         got: LIMITS.ordersMax + 1,
@@ -268,17 +268,17 @@ export class OrdersDriver {
 
   /** @returns the orders that were new. */
   private take(from: PeerId, orders: readonly SignedOrder[]): readonly Order[] {
-    const news: Order[] = []
+    const updates: Order[] = []
     for (const signed of orders) {
       const outcome = this.admit(from, signed)
       // A peer that checks the orders it passes on never sends a forged one, so its other signatures are not checked.
       if (outcome === 'forged') break
-      if (outcome !== undefined) news.push(outcome)
+      if (outcome !== undefined) updates.push(outcome)
     }
-    if (news.some(({ says }) => says.field === 'expel')) this.expel()
+    if (updates.some(({ says }) => says.field === 'expel')) this.expel()
     // If the disk fails, `fatal` has already been called.
-    if (news.length > 0) this.save().catch(() => undefined)
-    return news
+    if (updates.length > 0) this.save().catch(() => undefined)
+    return updates
   }
 
   /** A machine that has left still knows itself. */
@@ -286,19 +286,19 @@ export class OrdersDriver {
     const { roster, transport } = this.init
     do
       roster.expel(
-        new Set([...this.book.out].filter((peer) => peer !== transport.self)),
-        this.book.expulsions(),
+        new Set([...this.registry.out].filter((peer) => peer !== transport.self)),
+        this.registry.expulsions(),
       )
     while (
       // The roster has dropped machines that only an expelled one had told of, and their expulsions end with them.
-      this.book.judge()
+      this.registry.judge()
     )
   }
 
   private admit(from: PeerId, signed: SignedOrder): Order | 'forged' | undefined {
     const order = tryRead(signed)
     if (order === undefined) return this.refuse(from, 'malformed', undefined)
-    if (this.book.holds(order)) return undefined
+    if (this.registry.holds(order)) return undefined
     const judgement = judgeOrder(order, this.init)
     switch (judgement.type) {
       case 'strangers':
@@ -310,9 +310,9 @@ export class OrdersDriver {
       case 'valid':
         break
     }
-    const merged = this.book.merge(order)
+    const merged = this.registry.merge(order)
     if (merged === 'older' || merged === 'full') return this.refuse(from, merged, order)
-    if (merged !== 'news') return undefined
+    if (merged !== 'new') return undefined
     this.tellOwner(order)
     return order
   }
@@ -367,8 +367,8 @@ export class OrdersDriver {
     return this.init.roster.nodeIdOf(peer) ?? (this.init.legacy.nameOf(peer) as NodeId | undefined)
   }
 
-  private relay(news: readonly Order[]): void {
-    if (news.length === 0) return
+  private relay(updates: readonly Order[]): void {
+    if (updates.length === 0) return
     const { scheduler, random } = this.init
     if (this.relays.size === 0) {
       scheduler.after(random.integer(0, RELAY_SPREAD_MS), () => {
@@ -376,7 +376,7 @@ export class OrdersDriver {
         this.relays.clear()
       })
     }
-    for (const { signed } of news) this.relays.set(idText(signed), signed)
+    for (const { signed } of updates) this.relays.set(idText(signed), signed)
   }
 
   private publish(orders: readonly SignedOrder[]): void {
@@ -396,7 +396,7 @@ export class OrdersDriver {
     if (this.nextSave !== undefined) return this.nextSave
     const write = (): Promise<void> => {
       this.nextSave = undefined
-      return this.init.save(this.book.list().map(({ signed }) => signed)).catch((thrown: unknown) => {
+      return this.init.save(this.registry.list().map(({ signed }) => signed)).catch((thrown: unknown) => {
         this.init.fatal(toCodedError(thrown))
         throw thrown
       })

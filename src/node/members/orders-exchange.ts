@@ -7,7 +7,7 @@
  *       │── compare {digest} ─────────────────▶│   equal digests: nothing more to say
  *       │◀───────────────────────── {rows} ────│
  *       │── tell {what the rows lack} ────────▶│
- *       │── fetch {own rows} ─────────────────▶│   only if the rows promise news
+ *       │── fetch {own rows} ─────────────────▶│   only if the rows promise updates
  *       │◀───────────────── {orders, more} ────│
  */
 
@@ -16,8 +16,8 @@ import { bytesSchema, LIMITS, type Logger, type PeerId, peerId } from '../../bas
 import {
   isOrderField,
   ORDER_ID_BYTES,
-  type OrderBook,
   type OrderRow,
+  type OrderTable,
   type SignedOrder,
   signedOrderSchema,
 } from '../../membership/index.ts'
@@ -70,7 +70,7 @@ interface OrdersExchangeInit {
   readonly rpc: Rpc
   readonly transport: Transport
   readonly logger: Logger
-  readonly book: OrderBook
+  readonly registry: OrderTable
   /** Judges and stores the orders of a peer. @returns how many of them were new. */
   readonly take: (from: PeerId, orders: readonly SignedOrder[], how: 'fresh' | 'exchanged') => number
 }
@@ -80,13 +80,13 @@ export class OrdersExchange {
   private readonly meeting = new Set<PeerId>()
 
   constructor(init: OrdersExchangeInit) {
-    const { rpc, transport, book, take } = init
+    const { rpc, transport, registry, take } = init
     this.init = init
     rpc.handle(COMPARE, (theirs) =>
-      Buffer.compare(theirs.digest, book.digest()) === 0 ? {} : { rows: packed(book.rows()) },
+      Buffer.compare(theirs.digest, registry.digest()) === 0 ? {} : { rows: packed(registry.rows()) },
     )
     rpc.handle(FETCH, (theirs) => {
-      const lacking = book.lackedBy(theirs.rows)
+      const lacking = registry.lackedBy(theirs.rows)
       const part = lacking.slice(0, LIMITS.ordersPerMessageMax).map(({ signed }) => signed)
       return { orders: part, more: lacking.length > part.length }
     })
@@ -125,14 +125,14 @@ export class OrdersExchange {
   }
 
   private async reconcile(peer: PeerId): Promise<void> {
-    const { rpc, book, take } = this.init
-    const { rows: theirs } = await rpc.request(peer, COMPARE, { digest: book.digest() }, TIMEOUT_MS)
+    const { rpc, registry, take } = this.init
+    const { rows: theirs } = await rpc.request(peer, COMPARE, { digest: registry.digest() }, TIMEOUT_MS)
     if (theirs === undefined) return
-    const lacking = book.lackedBy(theirs).map(({ signed }) => signed)
+    const lacking = registry.lackedBy(theirs).map(({ signed }) => signed)
     for (let at = 0; at < lacking.length; at += LIMITS.ordersPerMessageMax)
       await this.send(peer, lacking.slice(at, at + LIMITS.ordersPerMessageMax), false)
-    for (let more = book.lacksSomeOf(theirs); more; ) {
-      const answer = await rpc.request(peer, FETCH, { rows: packed(book.rows()) }, TIMEOUT_MS)
+    for (let more = registry.lacksSomeOf(theirs); more; ) {
+      const answer = await rpc.request(peer, FETCH, { rows: packed(registry.rows()) }, TIMEOUT_MS)
       // If all were refused here, the same orders would come again for ever.
       more = take(peer, answer.orders, 'exchanged') > 0 && answer.more
     }

@@ -4,13 +4,13 @@ import { type Clock, LIMITS, type Logger, type PeerId } from '../../base/index.t
 import { ClockCheck, type ClockSample, hasUnreliableClock, type NodeRecord } from '../../membership/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { Transport } from '../transport/ports.ts'
+import type { MemberRegistry } from './member-registry.ts'
 import type { MembershipDriver } from './membership-driver.ts'
-import type { RosterBook } from './roster-book.ts'
 
 interface OwnClockInit {
   readonly config: Pick<NodeConfig, 'leaseClock' | 'driftRatio'>
   readonly transport: Pick<Transport, 'onPeer' | 'isConnected'>
-  readonly book: Pick<RosterBook, 'isAdmin'>
+  readonly registry: Pick<MemberRegistry, 'isAdmin'>
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -61,8 +61,8 @@ export class OwnClock {
 
   /** A machine with fewer rights must not be able to keep tasks from this one. */
   private readonly isWitness = (peer: PeerId): boolean => {
-    const { transport, book } = this.init
+    const { transport, registry } = this.init
     const { record } = this.node.membership.member(peer) ?? {}
-    return transport.isConnected(peer) && book.isAdmin(peer) && !hasUnreliableClock(record)
+    return transport.isConnected(peer) && registry.isAdmin(peer) && !hasUnreliableClock(record)
   }
 }

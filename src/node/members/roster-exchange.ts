@@ -12,7 +12,7 @@ import { EMPTY, peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { ADMIN, ALL } from '../roles/role-table.ts'
 import type { Transport } from '../transport/ports.ts'
-import type { RosterBook } from './roster-book.ts'
+import type { MemberRegistry } from './member-registry.ts'
 
 const TIMEOUT_MS = 5000
 /** Entries in one message. Each has about 1 KiB, so this is far below the frame limit. */
@@ -46,30 +46,30 @@ const TELL_ROSTER = peerRequest('roster.tell', { roles: ADMIN, input: entriesSch
 export class RosterExchange {
   private readonly rpc: Rpc
   private readonly transport: Transport
-  private readonly book: RosterBook
+  private readonly registry: MemberRegistry
   private readonly logger: Logger
 
-  constructor(init: { rpc: Rpc; transport: Transport; book: RosterBook; logger: Logger }) {
+  constructor(init: { rpc: Rpc; transport: Transport; registry: MemberRegistry; logger: Logger }) {
     this.rpc = init.rpc
     this.transport = init.transport
-    this.book = init.book
+    this.registry = init.registry
     this.logger = init.logger
     init.rpc.handle(LIST_ROSTER, ({ known, nodeIds, withTold }) => {
       const nodeIdOf = new Map(known.map((peer, at) => [peer, nodeIds?.[at]]))
       const isKnown = ({ peer }: RosterEntry): boolean => nodeIdOf.has(peer)
       const isRenamed = ({ peer, nodeId }: RosterEntry): boolean => (nodeIdOf.get(peer) ?? nodeId) !== nodeId
-      const all = this.book.list().filter(({ peer }) => withTold || this.book.isConfirmed(peer))
+      const all = this.registry.list().filter(({ peer }) => withTold || this.registry.isConfirmed(peer))
       // A machine that gave its node id up comes before the machine that has the id today.
       const missing = [...all.filter(isRenamed), ...all.filter((entry) => !isKnown(entry))]
       return { entries: missing.slice(0, ENTRIES_MAX), more: missing.length > ENTRIES_MAX }
     })
-    init.rpc.handle(TELL_ROSTER, ({ entries }, from) => void this.book.add(entries, from))
+    init.rpc.handle(TELL_ROSTER, ({ entries }, from) => void this.registry.add(entries, from))
     init.transport.onPeer(({ type, peer }) => {
       if (type === 'connected') void this.pull(peer)
     })
-    init.book.onAdded((added) => this.tell(added.filter(({ peer }) => this.book.isConfirmed(peer))))
+    init.registry.onAdded((added) => this.tell(added.filter(({ peer }) => this.registry.isConfirmed(peer))))
     // An expelled machine may have been the first to tell of a machine that does belong to the mesh.
-    init.book.onGone(() => {
+    init.registry.onGone(() => {
       for (const peer of init.transport.connectedPeers()) void this.pull(peer)
     })
   }
@@ -77,11 +77,11 @@ export class RosterExchange {
   private async pull(peer: PeerId): Promise<void> {
     try {
       for (let more = true; more; ) {
-        const list = this.book.list()
+        const list = this.registry.list()
         const request = { known: list.map(({ peer }) => peer), nodeIds: list.map(({ nodeId }) => nodeId) }
         const answer = await this.rpc.request(peer, LIST_ROSTER, request, TIMEOUT_MS)
-        this.book.add(answer.entries, peer)
-        more = answer.more && this.book.list().length > list.length
+        this.registry.add(answer.entries, peer)
+        more = answer.more && this.registry.list().length > list.length
       }
     } catch (error) {
       this.logger.debug({ peer, err: error }, 'roster not exchanged; the next connection tries again')

@@ -3,7 +3,7 @@ import { rosterEntrySchema } from '../../authority/index.ts'
 import { encode, type Logger, type PeerId, peerId } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import { savedItems } from '../../store/index.ts'
-import type { KeptEntry } from './roster-book.ts'
+import type { KeptEntry } from './member-registry.ts'
 
 const KEY = 'roster'
 

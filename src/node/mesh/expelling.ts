@@ -7,7 +7,7 @@ import type { TakeoverPlan } from '../authority/takeovers.ts'
 import type { ExpulsionPlanView, ExpulsionRequest, ExpulsionView } from '../control/views/expulsion-view.ts'
 import { credentialOf } from '../data-dir/folder.ts'
 import type { Identity } from '../identity/index.ts'
-import { noSuchNode, type RosterBook } from '../members/roster-book.ts'
+import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
 import { type Scheduler, sleep } from '../transport/ports.ts'
 import type { MeshNode } from './mesh-node.ts'
 
@@ -15,13 +15,13 @@ import type { MeshNode } from './mesh-node.ts'
 const CONFIRM_MS = 2000
 /** How long a machine that leaves waits for another one to take its vote. */
 const REPLACE_MS = 15_000
-const LOOK_MS = 100
+const POLL_MS = 100
 const NEWCOMER_MS = 7 * 24 * 3_600_000
 const NEWCOMERS_MAX = 10
 
 interface ExpellingInit {
   readonly node: MeshNode
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly identity: Identity
   readonly clock: Clock
   readonly scheduler: Scheduler
@@ -75,7 +75,7 @@ export class Expelling {
     const hasConfirmed = ({ peer }: MemberView): boolean => told.every((having) => having.includes(peer))
     const current = others.filter((member) => !isOutdated(member))
     return {
-      expelled: subjects.map((peer) => this.init.book.nameOf(peer)),
+      expelled: subjects.map((peer) => this.init.registry.nameOf(peer)),
       confirmed: namesOf(current.filter(hasConfirmed)),
       silent: namesOf(current.filter((member) => !hasConfirmed(member))),
       outdated: namesOf(others.filter(isOutdated)),
@@ -99,11 +99,11 @@ export class Expelling {
   ): NonNullable<ExpulsionView['takeover']> {
     const { node, identity } = this.init
     const names = (peers: readonly PeerId[]): readonly NodeId[] =>
-      peers.map((peer) => this.init.book.nameOf(peer))
+      peers.map((peer) => this.init.registry.nameOf(peer))
     const lost = voters.filter((peer) => subjects.includes(peer) || node.orders.isOut(peer))
     return {
       ...{
-        by: by && this.init.book.nameOf(by),
+        by: by && this.init.registry.nameOf(by),
         isHere: by === identity.peerId,
         silent: names(silent),
         waitMs,
@@ -114,11 +114,11 @@ export class Expelling {
 
   /** Includes machines that are expelled already, because the command may have to be repeated. */
   private find(names: readonly string[]): readonly PeerId[] {
-    const all = this.init.book.everyone()
+    const all = this.init.registry.everyone()
     const found = names.map((name) => {
       const typed = name.toLowerCase()
       const entry =
-        all.find(({ peer, nodeId }) => nodeId === typed && this.init.book.isAdmitted(peer)) ??
+        all.find(({ peer, nodeId }) => nodeId === typed && this.init.registry.isAdmitted(peer)) ??
         all.find(({ peer, nodeId }) => nodeId === typed || peer === name)
       if (entry !== undefined) return entry.peer
       throw noSuchNode(
@@ -130,14 +130,14 @@ export class Expelling {
   }
 
   private machine(peer: PeerId): ExpulsionPlanView['machines'][number] {
-    const { node, book, clock, identity } = this.init
+    const { node, registry, clock, identity } = this.init
     const member = node.membership.member(peer)
     const { lastSeen, record } = member ?? {}
     return {
-      node: this.init.book.nameOf(peer),
+      node: this.init.registry.nameOf(peer),
       self: peer === identity.peerId,
       isOut: node.orders.isOut(peer),
-      isAdmin: book.isAdmin(peer),
+      isAdmin: registry.isAdmin(peer),
       isVoter: this.voters().includes(peer),
       lastSeenAgoMs: lastSeen === undefined ? undefined : Math.max(0, clock.now() - lastSeen),
       lastAddress: node.links.linkOf(peer)?.remoteAddress ?? record?.addresses?.[0],
@@ -145,9 +145,9 @@ export class Expelling {
   }
 
   private newcomers(subjects: readonly PeerId[]): ExpulsionPlanView['newcomers'] {
-    const { book, identity, clock } = this.init
+    const { registry, identity, clock } = this.init
     const now = clock.wall()
-    return book
+    return registry
       .list()
       .filter(({ peer }) => peer !== identity.peerId && !subjects.includes(peer))
       .map((entry) => ({
@@ -168,7 +168,7 @@ export class Expelling {
     const { out } = judgeExpulsions(next, self)
     return [...judgeExpulsions(known, self).out]
       .filter((peer) => !out.has(peer))
-      .map((peer) => this.init.book.nameOf(peer))
+      .map((peer) => this.init.registry.nameOf(peer))
   }
 
   /** The members that should hear of it, whether they are on or not. */
@@ -176,7 +176,7 @@ export class Expelling {
     const { membership, orders } = this.init.node
     return membership
       .members()
-      .filter(({ self, peer }) => !self && !subjects.includes(peer) && !orders.standing(peer).isRetired)
+      .filter(({ self, peer }) => !self && !subjects.includes(peer) && !orders.adminState(peer).isRetired)
   }
 
   /** The things that end with the expulsion. They are looked up before, because they end at once. */
@@ -197,7 +197,7 @@ export class Expelling {
         .list()
         .filter(({ says }) => says.field !== 'expel' && says.on)
         .filter(({ says }) => subjects.includes(says.issuer) && !subjects.includes(says.subject))
-        .map(({ says }) => ({ node: this.init.book.nameOf(says.subject), field: says.field })),
+        .map(({ says }) => ({ node: this.init.registry.nameOf(says.subject), field: says.field })),
       returning: this.returning(subjects),
     }
   }
@@ -211,7 +211,7 @@ export class Expelling {
     others: readonly MemberView[],
     hasConfirmed: (member: MemberView) => boolean,
   ): Pick<ExpulsionView, 'isHeard' | 'repeatOn'> {
-    const { node, book } = this.init
+    const { node, registry } = this.init
     const known = node.orders.expulsions()
     const isOpen = (more: readonly Expulsion[]): boolean => {
       const { undecided } = judgeExpulsions([...known, ...more])
@@ -220,7 +220,7 @@ export class Expelling {
     if (others.length === 0 || (others.some(hasConfirmed) && !isOpen([])))
       return { isHeard: true, repeatOn: undefined }
     const [judge] = others
-      .filter(({ peer }) => book.isAdmin(peer))
+      .filter(({ peer }) => registry.isAdmin(peer))
       .filter(({ peer }) => !isOpen(subjects.map((subject) => ({ issuer: peer, subject }))))
       .sort((one, other) => (other.lastSeen ?? 0) - (one.lastSeen ?? 0))
     return { isHeard: false, repeatOn: judge?.nodeId }
@@ -232,20 +232,20 @@ export class Expelling {
     if (subjects.length > 1)
       throw new CodedError('input.invalid', {
         field: 'nodes',
-        got: subjects.map((peer) => this.init.book.nameOf(peer)).join(' '),
+        got: subjects.map((peer) => this.init.registry.nameOf(peer)).join(' '),
         accepts: 'other machines; `populi leave` takes this one out of the mesh',
       })
     const returning = this.returning(subjects)
     if (returning.length > 0) throw new CodedError('order.sole_expulsion', { nodes: returning.join(' ') })
     const others = this.others(subjects)
     if (others.length === 0 || !this.voters().includes(self)) return
-    const { isRetired } = node.orders.standing(self)
-    const hasHeir = others.some(({ status, peer }) => status === 'alive' && this.init.book.isAdmin(peer))
+    const { isRetired } = node.orders.adminState(self)
+    const hasHeir = others.some(({ status, peer }) => status === 'alive' && this.init.registry.isAdmin(peer))
     if (hasHeir) await this.handVoteOver(self)
     if (isForced || !this.voters().includes(self) || this.votesWithout(subjects).votes === 'enough') return
     if (hasHeir && !isRetired)
       await node.orders.give({ subject: self, field: 'retire', on: false, reason: undefined })
-    throw new CodedError('leave.vote_needed', { node: this.init.book.nameOf(self) })
+    throw new CodedError('leave.vote_needed', { node: this.init.registry.nameOf(self) })
   }
 
   private async handVoteOver(self: PeerId): Promise<void> {
@@ -256,7 +256,7 @@ export class Expelling {
     const canAdmit = (peer: PeerId): boolean => before.includes(peer) || node.rootKeys.canAdmit(peer)
     const isReplaced = (): boolean => !this.voters().includes(self) && this.voters().some(canAdmit)
     const until = clock.now() + REPLACE_MS
-    while (!isReplaced() && clock.now() < until) await sleep(scheduler, LOOK_MS)
+    while (!isReplaced() && clock.now() < until) await sleep(scheduler, POLL_MS)
   }
 
   private voters(): readonly PeerId[] {
@@ -272,7 +272,7 @@ export class Expelling {
     const isEnough = voters.length === 0 || 2 * (others.length - missing.length) > voters.length
     return {
       votes: isEnough ? 'enough' : 'stopped',
-      missingVoters: missing.map((peer) => this.init.book.nameOf(peer)),
+      missingVoters: missing.map((peer) => this.init.registry.nameOf(peer)),
     }
   }
 }

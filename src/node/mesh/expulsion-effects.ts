@@ -3,8 +3,8 @@ import type { MetaStore } from '../../store/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
 import { ExpulsionDuties } from '../joining/expulsion-duties.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
-import type { RosterBook } from '../members/roster-book.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 
@@ -14,7 +14,7 @@ export const GOODBYE_MS = 500
 interface EffectsInit {
   readonly transport: Transport
   readonly scheduler: Scheduler
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly logger: Logger
   readonly stores: { readonly meta: MetaStore }
 }
@@ -29,7 +29,7 @@ interface Parts {
 
 /** Carries out at this node what follows when machines do not belong to the mesh any more. */
 export function followExpulsions(
-  { transport, scheduler, book, logger, stores }: EffectsInit,
+  { transport, scheduler, registry, logger, stores }: EffectsInit,
   node: Parts,
 ): ExpulsionDuties {
   const { client, worker, orders } = node
@@ -45,12 +45,12 @@ export function followExpulsions(
     else transport.hangUp(peer)
     worker.submitterExpelled(peer)
   }
-  book.onGone((gone) => {
+  registry.onGone((gone) => {
     gone.forEach(part)
     duties.heard()
     // An expelled machine may have been the last one to tell of a machine that the replicated state has, too.
-    book.add(machine.roster())
+    registry.add(machine.roster())
   })
-  book.add(machine.roster())
+  registry.add(machine.roster())
   return duties
 }

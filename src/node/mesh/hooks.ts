@@ -12,7 +12,7 @@ import type { BannerView } from '../control/views/node-view.ts'
 import type { RunEvent, RunRequest, TaskView } from '../control/views/task-view.ts'
 import type { Family } from '../events/metric-family.ts'
 import type { PlacementFilter, Sleepers } from '../submitter/candidates.ts'
-import type { Homecomings, SubmitterContext } from '../submitter/submitter-context.ts'
+import type { ResultDownloads, SubmitterContext } from '../submitter/submitter-context.ts'
 import type { TaskSecrets } from '../submitter/task-secrets.ts'
 import type { Executor, Prestart, TaskFiles } from '../worker/worker-context.ts'
 
@@ -76,7 +76,7 @@ export interface Hooks {
   readonly redirect?: (request: RunRequest, target: string, fallback: Fallback) => RunRequest | undefined
   readonly folders?: TaskFolders
   readonly taskFiles?: TaskFiles
-  readonly homecomings?: Homecomings
+  readonly resultDownloads?: ResultDownloads
   readonly secrets?: TaskSecrets
   readonly rankCommand?: SubmitterContext['rankCommand']
   readonly sleepers?: Sleepers
@@ -98,7 +98,7 @@ export interface GuestRules {
 
 /** Scans the folder of a new task. */
 export interface TaskFolders {
-  look(request: RunRequest): Promise<{ request: RunRequest; sent: TaskFolderSummary | undefined }>
+  scan(request: RunRequest): Promise<{ request: RunRequest; sent: TaskFolderSummary | undefined }>
   /** The same for a command that is not run. */
   measure(request: RunRequest): Promise<RunRequest>
 }

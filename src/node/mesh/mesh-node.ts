@@ -15,7 +15,7 @@ import {
 import {
   type Clock,
   CodedError,
-  type LimitObstacle,
+  type LimitBlocker,
   type Logger,
   type PeerId,
   present,
@@ -25,11 +25,11 @@ import {
 } from '../../base/index.ts'
 import type { Leftover } from '../../exec/index.ts'
 import {
+  blockerOf,
   hasUnreliableClock,
   isFrozen,
   membershipTimings,
   type NodeRecord,
-  obstacleOf,
 } from '../../membership/index.ts'
 import {
   RAFT_DEFAULTS,
@@ -56,18 +56,18 @@ import type { EventSink } from '../events/node-events.ts'
 import type { Identity, RecordSigner, SigningKey } from '../identity/index.ts'
 import type { ExpulsionDuties } from '../joining/expulsion-duties.ts'
 import { RootKeySharing } from '../joining/root-key-sharing.ts'
-import { AddressBook } from '../members/address-book.ts'
+import { AddressTable } from '../members/address-table.ts'
 import { createOrders } from '../members/create-orders.ts'
 import { LegacySubjects } from '../members/legacy-subjects.ts'
 import { LinkWatch } from '../members/link-watch.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrderKeys } from '../members/order-judge.ts'
 import { ownOrderFields } from '../members/order-views.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import { OwnClock } from '../members/own-clock.ts'
-import type { RosterBook } from '../members/roster-book.ts'
 import { RosterExchange } from '../members/roster-exchange.ts'
-import type { TraitBook } from '../members/trait-book.ts'
+import type { TraitTable } from '../members/trait-table.ts'
 import { Rpc } from '../peers/rpc.ts'
 import { StreamRouter } from '../peers/stream-router.ts'
 import { WallClocks } from '../peers/wall-clocks.ts'
@@ -78,7 +78,7 @@ import { machineOf } from '../submitter/candidates.ts'
 import { PlacementQueue } from '../submitter/placement-queue.ts'
 import { RollCall } from '../submitter/roll-call.ts'
 import { Submitter } from '../submitter/submitter.ts'
-import { NO_HOMECOMINGS } from '../submitter/submitter-context.ts'
+import { NO_RESULT_DOWNLOADS } from '../submitter/submitter-context.ts'
 import type { TaskIds } from '../submitter/task-ids.ts'
 import { NO_SECRETS } from '../submitter/task-secrets.ts'
 import { guardedTransport } from '../transport/guarded-transport.ts'
@@ -98,7 +98,7 @@ import {
   PROOF_MS,
   type TaskDevices,
 } from '../worker/worker-context.ts'
-import { spreadNews } from './authority-news.ts'
+import { spreadUpdate } from './authority-events.ts'
 import { followExpulsions } from './expulsion-effects.ts'
 import type { HookSet } from './hooks.ts'
 
@@ -120,7 +120,7 @@ export interface MeshNodeInit {
   readonly images?: ContainerImages
   readonly loginPath?: WorkerContext['loginPath']
   /** Absent in a simulation, which enforces no limits. */
-  readonly limitObstacles?: readonly LimitObstacle[]
+  readonly limitBlockers?: readonly LimitBlocker[]
   /** Absent when no program embeds the node. */
   readonly functions?: FunctionExecutor
   /** Absent for a machine without GPUs. */
@@ -144,11 +144,11 @@ export interface MeshNodeInit {
   /** The number of this run of the node: higher than in every earlier run, and on disk. */
   readonly life: number
   /** Resolves when the higher number is on disk. */
-  readonly keepLife: (life: number) => Promise<void>
+  readonly keepGeneration: (life: number) => Promise<void>
   readonly recordSigner: RecordSigner
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   /** Absent in a simulation. */
-  readonly traits?: TraitBook
+  readonly traits?: TraitTable
   readonly ownRecord: (runningTasks: number) => NodeRecord
   /** Replaces the identity's key, because a simulation has no keys. */
   readonly orderKeys?: OrderKeys
@@ -173,7 +173,7 @@ export class MeshNode {
   readonly features: FeatureGate
   readonly autopilot: AutopilotDriver
   readonly client: AuthorityClient
-  readonly addresses: AddressBook
+  readonly addresses: AddressTable
   readonly membership: MembershipDriver
   readonly links: LinkWatch
   readonly worker: Worker
@@ -202,14 +202,14 @@ export class MeshNode {
 
   constructor(given: MeshNodeInit) {
     const { init, rights } = guardedInit(given)
-    const { transport, scheduler, logger, book } = init
+    const { transport, scheduler, logger, registry } = init
     this.init = init
     this.hooks = init.hooks
     this.rights = rights
-    this.events = new EventSources(init.events, scheduler, (peer) => book.nodeIdOf(peer))
+    this.events = new EventSources(init.events, scheduler, (peer) => registry.nodeIdOf(peer))
     this.link = new TaskLink(transport, scheduler, logger.child({ room: 'task' }), rights)
     this.rpc = new Rpc(transport, scheduler, logger.child({ room: 'rpc' }), rights)
-    this.rpc.nameOf = (peer) => init.book.nameOf(peer)
+    this.rpc.nameOf = (peer) => init.registry.nameOf(peer)
     this.rpc.audit = (change) => init.audit?.record(change)
     this.streams = new StreamRouter(init.streams ?? NO_STREAMS, rights)
     this.clocks = new WorkerClocks({ ...init, rpc: this.rpc })
@@ -236,19 +236,19 @@ export class MeshNode {
         this.raft.kick()
       },
       rights,
-      isAdmin: (peer) => book.isAdmin(peer),
+      isAdmin: (peer) => registry.isAdmin(peer),
       refuseBarred: (from, command) => this.orders.refuseBarred(from, command, this.expulsions),
       refuseOutdated: (from) => this.features.refuseOutdated(from),
       checkKey: (from, command) => this.takeovers.keys.check(from, command),
       onForgotten: (peer) => this.disks.lives.forget(peer),
     })
-    new RosterExchange({ rpc: this.rpc, transport, book, logger: logger.child({ room: 'roster' }) })
+    new RosterExchange({ rpc: this.rpc, transport, registry, logger: logger.child({ room: 'roster' }) })
     this.orders = createOrders(
       { ...init, rights, clocks: this.wallClocks },
       this.rpc,
       new LegacySubjects(this.authority.machine),
     )
-    this.addresses = new AddressBook({ meta: init.stores.meta, roster: book, logger })
+    this.addresses = new AddressTable({ meta: init.stores.meta, roster: registry, logger })
 
     const serves = (peer: PeerId): boolean => peer === transport.self || init.config.remote.lends
     this.reservations = new Reservations({ ...init, rpc: this.rpc, serves })
@@ -259,7 +259,7 @@ export class MeshNode {
     this.submitter = this.createSubmitter()
     this.links = new LinkWatch({
       transport,
-      nameOf: (peer) => book.nodeIdOf(peer),
+      nameOf: (peer) => registry.nodeIdOf(peer),
       events: init.events,
       logger: logger.child({ room: 'membership' }),
     })
@@ -315,7 +315,7 @@ export class MeshNode {
     await this.raft.stop()
     await Promise.all([
       this.addresses.saved(),
-      this.init.book.saved(),
+      this.init.registry.saved(),
       this.orders.saved(),
       this.disks.lives.saved(),
     ])
@@ -373,7 +373,13 @@ export class MeshNode {
   private onAuthorityEvent(event: AuthorityEvent): void {
     this.events.authorityEvent(event)
     const { orders, submitter, worker } = this
-    spreadNews(event, { machine: this.authority.machine, book: this.init.book, orders, submitter, worker })
+    spreadUpdate(event, {
+      machine: this.authority.machine,
+      registry: this.init.registry,
+      orders,
+      submitter,
+      worker,
+    })
     for (const tell of this.hooks.all('onAuthorityEvent')) tell(event)
     // Another node may have free capacity now.
     if (event.type === 'lease-ended') this.queue.changed()
@@ -415,9 +421,9 @@ export class MeshNode {
       scheduler,
       random: random.fork(),
       knownLeader: () => this.authority.leader,
-      leaderNews: (notLeader, timeoutMs) => this.authority.leaderNews(notLeader, timeoutMs),
+      leaderUpdate: (notLeader, timeoutMs) => this.authority.leaderUpdate(notLeader, timeoutMs),
       answerHere: (request) => this.answer(transport.self, request),
-      mayKnowLeader: (peer) => this.init.book.isAdmin(peer),
+      mayKnowLeader: (peer) => this.init.registry.isAdmin(peer),
       refuseForOldLeader: (leader, command) => this.features.refuseForOldLeader(leader, command),
     })
   }
@@ -446,11 +452,11 @@ export class MeshNode {
       driftRatio: config.driftRatio,
       stopBudget: { graceMs: config.stopGraceMs, proofMs: PROOF_MS },
       leaseTtlMs: config.leaseTtlMs,
-      standing: () => this.orders.standing(identity.peerId),
+      adminState: () => this.orders.adminState(identity.peerId),
       ignoresFreeze: (peer) =>
-        isFrozen(this.orders.standing(identity.peerId), config.fleetRole) &&
+        isFrozen(this.orders.adminState(identity.peerId), config.fleetRole) &&
         this.features.lacks(peer, 'fleet'),
-      isAdmin: (peer) => this.init.book.isAdmin(peer),
+      isAdmin: (peer) => this.init.registry.isAdmin(peer),
       scope: identity.scopeId,
       remote: config.remote,
     })
@@ -507,7 +513,7 @@ export class MeshNode {
       withGpuKind: (record) => this.queue.withGpuKind(record),
       onFreed: () => this.queue.changed(),
       runsSchedulesOf: (author) => this.hooks.all('runsSchedulesOf').some((runs) => runs(author)),
-      homecomings: () => this.hooks.one('homecomings') ?? NO_HOMECOMINGS,
+      resultDownloads: () => this.hooks.one('resultDownloads') ?? NO_RESULT_DOWNLOADS,
       secrets: () => this.hooks.one('secrets') ?? NO_SECRETS,
       binder: this.binder,
       rankCommand: (...all) => this.hooks.one('rankCommand')?.(...all),
@@ -519,16 +525,16 @@ export class MeshNode {
   }
 
   private createMembership(): MembershipDriver {
-    const { transport, book, clock, scheduler, random, logger, life, keepLife, config } = this.init
+    const { transport, registry, clock, scheduler, random, logger, life, keepGeneration, config } = this.init
     return new MembershipDriver({
       transport,
-      book,
+      registry,
       clock,
       scheduler,
       random: random.fork(),
       logger: logger.child({ room: 'membership' }),
       life,
-      keepLife,
+      keepGeneration,
       signer: this.init.recordSigner,
       links: this.links,
       onChanged: (change) => {
@@ -541,7 +547,7 @@ export class MeshNode {
       ownRecord: () => ({
         ...this.init.ownRecord(this.worker.running),
         ...this.reservations.recordFields(this.worker.running),
-        ...ownOrderFields(this.orders.standing(transport.self)),
+        ...ownOrderFields(this.orders.adminState(transport.self)),
         ...Object.assign({}, ...this.hooks.all('recordFields').map((fields) => fields())),
         ...this.ownClock.recordFields(),
         rejoining: this.disks.reason,
@@ -561,11 +567,11 @@ export class MeshNode {
 
 /** The rights of all machines, as the roster knows them, and the same node over a transport that obeys them. */
 function guardedInit(given: MeshNodeInit): { readonly init: MeshNodeInit; readonly rights: Rights } {
-  const { transport, book, logger } = given
+  const { transport, registry, logger } = given
   const rights = new Rights({
     self: transport.self,
-    roleOf: (peer) => book.roleOf(peer),
-    nameOf: (peer) => book.nodeIdOf(peer),
+    roleOf: (peer) => registry.roleOf(peer),
+    nameOf: (peer) => registry.nodeIdOf(peer),
   })
   const guarded = guardedTransport(transport, rights, logger.child({ room: 'net' }))
   return { init: { ...given, transport: guarded }, rights }
@@ -573,16 +579,16 @@ function guardedInit(given: MeshNodeInit): { readonly init: MeshNodeInit; readon
 
 /** @param node some of its parts are made later than the autopilot. */
 function createAutopilot(
-  { clock, logger, config, identity, book }: MeshNodeInit,
+  { clock, logger, config, identity, registry }: MeshNodeInit,
   node: MeshNode,
   raft: () => Pick<RaftDriver, 'kick' | 'readBarrier'>,
 ): AutopilotDriver {
   const { stableLearnerMs, deadVoterMs, shrinkVotersMs } = config.timings
   const wishOf = (peer: PeerId): VoterWish => {
-    const standing = node.orders.standing(peer)
+    const adminState = node.orders.adminState(peer)
     if (peer === identity.peerId)
-      return voterWish({ policy: config.voterPolicy, isWitness: config.witness }, standing)
-    return voterWish(wishOfRecord(node.membership.member(peer)?.record), standing)
+      return voterWish({ policy: config.voterPolicy, isWitness: config.witness }, adminState)
+    return voterWish(wishOfRecord(node.membership.member(peer)?.record), adminState)
   }
   return new AutopilotDriver({
     core: node.core,
@@ -600,14 +606,14 @@ function createAutopilot(
     kindOf: (peer) =>
       kindOf(
         node.membership.member(peer)?.record,
-        node.orders.standing(peer),
-        book.endOf(peer) !== undefined,
+        node.orders.adminState(peer),
+        registry.endOf(peer) !== undefined,
       ),
     isBarred: (peer) =>
-      obstacleOf(node.orders.standing(peer)) !== undefined ||
+      blockerOf(node.orders.adminState(peer)) !== undefined ||
       hasUnreliableClock(node.membership.member(peer)?.record) ||
       node.hooks.all('isUnfitToLead').some((isUnfit) => isUnfit(peer)),
-    mayFollow: (peer) => book.isAdmin(peer) && !node.orders.isOut(peer),
+    mayFollow: (peer) => registry.isAdmin(peer) && !node.orders.isOut(peer),
     duties: () => {
       node.expulsions.tick()
       for (const tick of node.hooks.all('onLeaderTick')) tick()
@@ -631,7 +637,7 @@ function createRaftCore(init: MeshNodeInit): RaftCore {
     appliedIndex: savedState.appliedIndex,
     options: {
       ...RAFT_DEFAULTS,
-      commitNews: 'each-tick',
+      commitUpdate: 'each-tick',
       heartbeats: 'when-silent',
       ...raftOptions,
       electionTicks: raftElectionTicks,

@@ -4,7 +4,7 @@
  */
 
 import { type Clock, CodedError, type PeerId } from '../../base/index.ts'
-import { endOf, type Obstacle, obstacleOf, type Standing } from '../../membership/index.ts'
+import { type AdminState, type Blocker, blockerOf, endOf } from '../../membership/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { GuestRules } from '../mesh/hooks.ts'
@@ -30,7 +30,7 @@ export interface RuleContext {
   readonly transport: Pick<Transport, 'self'>
   readonly clock: Clock
   readonly remote: Readonly<NodeConfig['remote']>
-  readonly standing: (peer: PeerId) => Standing
+  readonly adminState: (peer: PeerId) => AdminState
   readonly nameOf: (peer: PeerId) => string
 }
 
@@ -49,7 +49,7 @@ const HOW = {
   quarantined: 'in quarantine',
   retired: 'retired',
   maintenance: 'in maintenance',
-} as const satisfies Record<Obstacle, string>
+} as const satisfies Record<Blocker, string>
 
 /** Why this machine may not use `owner`. @param isOpen whether the use has begun. */
 export function refusalToUse(
@@ -81,14 +81,14 @@ export function refusalToServe(
  * tasks.
  */
 export function barred(
-  { standing, clock, nameOf }: Omit<RuleContext, 'remote'>,
+  { adminState, clock, nameOf }: Omit<RuleContext, 'remote'>,
   use: keyof typeof ERRORS,
   { user, owner }: { readonly user: PeerId; readonly owner: PeerId },
   isOpen: boolean,
 ): CodedError | undefined {
-  const ofOwner = isOpen ? endOf(standing(owner), clock.wall()) : obstacleOf(standing(owner))
+  const ofOwner = isOpen ? endOf(adminState(owner), clock.wall()) : blockerOf(adminState(owner))
   if (ofOwner !== undefined)
     return new CodedError(ERRORS[use].barred, { node: nameOf(owner), how: HOW[ofOwner] })
-  const ofUser = obstacleOf({ ...standing(user), maintenance: undefined })
+  const ofUser = blockerOf({ ...adminState(user), maintenance: undefined })
   return ofUser && new CodedError(ERRORS[use].barred, { node: nameOf(user), how: HOW[ofUser] })
 }

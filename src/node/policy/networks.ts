@@ -7,8 +7,8 @@ import { endpointOf, isOverlayAddress, type MeshNetwork, sharesNetwork, tcpAddre
 import { type OwnInterface, ownInterfaces } from '../../net/interfaces/index.ts'
 import { memberAddressOf, SETTINGS, type WholeConfig, writeSettings } from '../config/index.ts'
 import type { AllowRequest, AllowView } from '../control/views/allow-view.ts'
+import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
 import type { MemberSearch } from '../members/member-search.ts'
-import { noSuchNode, type RosterBook } from '../members/roster-book.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 
 type Listened = Pick<WholeConfig, 'peerOn' | 'peerHost' | 'peerPort'>
@@ -35,7 +35,7 @@ interface NetworksInit {
   readonly config: WholeConfig
   readonly readConfig: () => WholeConfig
   readonly identity: { readonly nodeId: NodeId }
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly node: Pick<MeshNode, 'addresses' | 'membership'>
   readonly network: Pick<MeshNetwork, 'linkOf' | 'proxyFault'>
   readonly search: Pick<MemberSearch, 'machinesOf'>
@@ -150,9 +150,9 @@ export class Networks {
 
   /** New addresses of a machine replace those that were given for it before. */
   private withAddresses(given: readonly string[]): readonly string[] {
-    const { config, book, identity } = this.init
+    const { config, registry, identity } = this.init
     const names = given.map((entry) => memberAddressOf(entry).name)
-    const others = book.names().filter((name) => name !== identity.nodeId)
+    const others = registry.names().filter((name) => name !== identity.nodeId)
     for (const name of names) if (!others.includes(name as NodeId)) throw noSuchNode(name, others)
     return [
       ...config.memberAddresses.filter((entry) => !names.includes(memberAddressOf(entry).name)),

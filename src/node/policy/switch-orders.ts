@@ -5,7 +5,7 @@
 
 import { type Clock, type PeerId, toCodedError } from '../../base/index.ts'
 import type { SwitchesView } from '../control/views/switch-view.ts'
-import type { RosterBook } from '../members/roster-book.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import { peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { ADMIN } from '../roles/role-table.ts'
@@ -31,7 +31,7 @@ type Answer = Omit<Told['machines'][number], 'node'> & {
 export interface SwitchOrdersInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly transport: Pick<Transport, 'self' | 'onPeer' | 'connectedPeers'>
-  readonly book: Pick<RosterBook, 'list' | 'isAdmin'>
+  readonly registry: Pick<MemberRegistry, 'list' | 'isAdmin'>
   readonly clock: Clock
   readonly isTooOld: (peer: PeerId) => boolean
   readonly known: () => SwitchOrder | undefined
@@ -71,9 +71,9 @@ export class SwitchOrders {
     wish: Omit<SwitchOrder, 'serial'>,
     above: number,
   ): Promise<readonly (Answer & { readonly node: string })[]> {
-    const { clock, known, obey, book, transport } = this.init
+    const { clock, known, obey, registry, transport } = this.init
     const order = { ...wish, serial: Math.max(Math.floor(clock.wall()), above, known()?.serial ?? 0) + 1 }
-    const answers = book
+    const answers = registry
       .list()
       .filter(({ peer }) => peer !== transport.self)
       .map(async ({ peer, nodeId }) => ({ node: nodeId, ...(await this.tell(peer, order)) }))
@@ -88,12 +88,12 @@ export class SwitchOrders {
 
   /** Never rejects. A machine that seems too old is told as well, because its record may be from before its update. */
   private async tell(peer: PeerId, order: SwitchOrder): Promise<Answer> {
-    const { rpc, book, clock, isTooOld } = this.init
+    const { rpc, registry, clock, isTooOld } = this.init
     try {
       const theirs = await rpc.request(peer, SWITCH_ORDER, order, TIMEOUT_MS)
       if (!isNewer(theirs, order)) return { outcome: 'obeyed', error: undefined, obeyedAt: clock.now() }
       const error = `it follows a newer order of ${theirs.by}`
-      return { outcome: 'failed', error, newerSerial: book.isAdmin(peer) ? theirs.serial : 0 }
+      return { outcome: 'failed', error, newerSerial: registry.isAdmin(peer) ? theirs.serial : 0 }
     } catch (thrown) {
       const { code, message } = toCodedError(thrown)
       if (code === 'wire.unknown_type' || isTooOld(peer)) return { outcome: 'too_old', error: undefined }

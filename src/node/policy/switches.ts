@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
-import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
 import { replaceFile, SETTINGS, type WholeConfig } from '../config/index.ts'
 import { SWITCH_NAMES, type SwitchesView, type SwitchName } from '../control/views/switch-view.ts'
 import { fromJson } from '../transport/json.ts'
@@ -99,7 +99,7 @@ export class Switches {
     try {
       replaceFile({ path, mode: 0o600 }, Buffer.from(JSON.stringify(this.state)))
     } catch (cause) {
-      throw new CodedError('switch.not_kept', { path, reason: fileTrouble(cause) }, { cause })
+      throw new CodedError('switch.not_kept', { path, reason: describeFileError(cause) }, { cause })
     }
   }
 
@@ -149,7 +149,7 @@ function readState(path: string): State {
   try {
     return fromJson(stateSchema, readFileSync(path, 'utf8'), 'file')
   } catch (cause) {
-    const reason = cause instanceof CodedError ? 'the file is damaged' : fileTrouble(cause)
+    const reason = cause instanceof CodedError ? 'the file is damaged' : describeFileError(cause)
     throw new CodedError('switch.unreadable', { path, reason }, { cause })
   }
 }

@@ -4,7 +4,7 @@ import type { MeshNode } from '../mesh/mesh-node.ts'
 import type { Transport } from '../transport/ports.ts'
 import { SwitchControl, type SwitchControlInit } from './switch-control.ts'
 
-type Opened = Pick<SwitchControlInit, 'switches' | 'book' | 'clock' | 'events' | 'audit'> & {
+type Opened = Pick<SwitchControlInit, 'switches' | 'registry' | 'clock' | 'events' | 'audit'> & {
   readonly identity: { readonly nodeId: NodeId }
 }
 

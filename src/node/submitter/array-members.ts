@@ -24,7 +24,7 @@ import type { Submission } from './submission.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
 /** How often a member is tried while the node has as many unfinished tasks as it can have. */
-const ROOM_AGAIN_MS = 1000
+const SPACE_AGAIN_MS = 1000
 /** The weight of the newest member in the mean time for which a member keeps its core. */
 const NEWEST_WEIGHT = 0.2
 
@@ -68,16 +68,16 @@ export class ArrayMembers {
   async drive(known: readonly TaskId[]): Promise<void> {
     const { array } = this
     const last = Math.max(-1, ...known.map((id) => positionOf(array.task.taskId, id)))
-    while (!array.isEnded && !isArrayAtWork(this.record)) await array.news()
+    while (!array.isEnded && !isArrayAtWork(this.record)) await array.nextChange()
     if (array.isEnded) return
     for (let next = this.record.array?.next ?? 0; next <= last; next++) array.handle({ type: 'member-made' })
     for (const position of this.record.array?.open ?? []) void this.make(position, this.kindOfNext())
     for (let isCancelled = false; !array.isEnded; ) {
-      const news = array.news()
+      const updates = array.nextChange()
       if (this.record.cancelRequested && !isCancelled) for (const member of this.members) member.cancel()
       isCancelled = this.record.cancelRequested
       void this.fill()
-      await news
+      await updates
     }
   }
 
@@ -94,7 +94,7 @@ export class ArrayMembers {
       makesMore(this.record, context.clock.wall()) &&
       !context.isStopped()
     )
-      await sleep(context.scheduler, ROOM_AGAIN_MS)
+      await sleep(context.scheduler, SPACE_AGAIN_MS)
     let kind: MemberKind | undefined
     while (!context.isStopped() && makesMore(this.record, context.clock.wall()) && !this.hasWaitingMember()) {
       const { open = [], next = 0, atOnce } = this.record.array ?? {}
@@ -126,7 +126,7 @@ export class ArrayMembers {
 
   private async fillAfter(member: Submission): Promise<void> {
     this.awaited = member
-    await member.news()
+    await member.nextChange()
     if (this.awaited === member) this.awaited = undefined
     await this.fill()
   }
@@ -164,14 +164,14 @@ export class ArrayMembers {
 
   /** @returns the reason when there will be no such member, and `undefined` when the node stops. */
   private async memberAt(position: number, isFiller: boolean): Promise<Submission | string | undefined> {
-    const { homecomings, scheduler, isStopped } = this.context
+    const { resultDownloads, scheduler, isStopped } = this.context
     const taskId = memberId(this.record.taskId, position)
     for (let known = this.tasks.get(taskId); !isStopped(); ) {
       if (known !== undefined) return known
       try {
         const { folder } = this.record
         const git = folder?.followsChanges
-          ? await homecomings().lookAgain({ ...this.record, taskId })
+          ? await resultDownloads().rescan({ ...this.record, taskId })
           : folder?.git
         if (this.record.cancelRequested) return 'the array was cancelled'
         known = this.tasks.submitWork(
@@ -179,9 +179,9 @@ export class ArrayMembers {
         )
       } catch (thrown) {
         const { code, message } = toCodedError(thrown)
-        const needsRoom = code === 'task.too_many' || (code === 'task.too_large' && this.members.size > 0)
-        if (!needsRoom && code !== 'node.stopping') return message
-        await sleep(scheduler, ROOM_AGAIN_MS)
+        const needsSpace = code === 'task.too_many' || (code === 'task.too_large' && this.members.size > 0)
+        if (!needsSpace && code !== 'node.stopping') return message
+        await sleep(scheduler, SPACE_AGAIN_MS)
       }
     }
     return undefined
@@ -193,11 +193,11 @@ function endOf(
 ): Omit<Extract<SubmitterEvent, { type: 'member-ended' }>, 'type' | 'position'> {
   if (typeof member === 'string') return { isCompleted: false, how: `it was not started: ${member}` }
   const { record } = member.task
-  const [lost] = member.homecoming.sharedAttempts
+  const [lost] = member.resultDownload.sharedAttempts
   const shared =
     lost &&
     `; ${lost.nodeId} may still have results of the members that shared its copy, which \`populi files ${record.taskId} --get --attempt ${lost.number}\` fetches`
-  const files = shared ?? (member.homecoming.isExpected ? '; its files still wait there' : '')
+  const files = shared ?? (member.resultDownload.isExpected ? '; its files still wait there' : '')
   return {
     isCompleted: record.state === 'completed' && lost === undefined,
     node: record.attempt?.nodeId,

@@ -10,8 +10,8 @@ import { type Binding, bindCauseOf, isPlacedAnew, type TaskRecord } from '../../
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
-import type { RosterBook } from '../members/roster-book.ts'
 import type { WorkerClocks } from '../peers/worker-clocks.ts'
 import type { Rights } from '../roles/rights.ts'
 import { type Scheduler, type StopTimer, sleep, type Transport } from '../transport/ports.ts'
@@ -31,7 +31,7 @@ interface BinderInit {
   readonly config: Pick<NodeConfig, 'bindsTasks' | 'leaseTtlMs' | 'runsNoCommands'>
   readonly transport: Pick<Transport, 'self' | 'isConnected' | 'canReach'>
   readonly scheduler: Scheduler
-  readonly book: Pick<RosterBook, 'isAdmitted'>
+  readonly registry: Pick<MemberRegistry, 'isAdmitted'>
   readonly clocks: WorkerClocks
 }
 
@@ -51,7 +51,7 @@ export class Binder {
   private readonly init: BinderInit
   private readonly node: BinderParts
   private readonly startedAt: number
-  /** Tasks whose worker is being asked for a sign of life. */
+  /** Tasks whose worker is being asked for an answer. */
   private readonly asking = new Set<Submission>()
   private stopReviews: StopTimer | undefined
   private isStopped = false
@@ -169,10 +169,10 @@ export class Binder {
 
   /** A copy of this node must not make promises, so nothing is bound before a copy would have been noticed. */
   private stateOf({ task: { record } }: Submission): 'there' | 'unknown' | 'expelled' {
-    const { transport, book } = this.init
+    const { transport, registry } = this.init
     const peer = record.attempt?.peer ?? transport.self
     if (peer === transport.self) return 'there'
-    if (!book.isAdmitted(peer)) return 'expelled'
+    if (!registry.isAdmitted(peer)) return 'expelled'
     return transport.isConnected(peer) && this.node.rollCall.isSettled(record.taskId) ? 'there' : 'unknown'
   }
 

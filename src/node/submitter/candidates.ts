@@ -14,19 +14,19 @@ import {
   type Resources,
 } from '../../base/index.ts'
 import {
+  type AdminState,
+  blockerOf,
   hasUnreliableClock,
   isFrozen,
   knowsFeature,
   type MemberView,
   type NodeRecord,
-  obstacleOf,
-  type Standing,
 } from '../../membership/index.ts'
 import type { Candidate, Capacity, Machine, Sleep, Surface } from '../../placement/index.ts'
 import { gpusOfRecord } from '../devices/recorded-gpu.ts'
 import { EVERY_DEVICE_OF } from '../devices/withheld-devices.ts'
 import type { LinkState } from '../members/link-watch.ts'
-import type { TraitBook } from '../members/trait-book.ts'
+import type { TraitTable } from '../members/trait-table.ts'
 import { shortPeer } from '../worker/reservations.ts'
 
 /** The machines that are away and may be woken. */
@@ -52,12 +52,12 @@ export interface MeshFacts {
   readonly self?: PeerId
   /** Functions that are registered at this node. */
   readonly functionsHere: readonly string[]
-  readonly standing: (peer: PeerId) => Standing
+  readonly adminState: (peer: PeerId) => AdminState
   readonly isOutdated: (peer: PeerId) => boolean
   readonly isSubmitter: (peer: PeerId) => boolean
   readonly hasWorkerRole: (peer: PeerId) => boolean
   readonly sleepers?: Sleepers | undefined
-  readonly traits?: Pick<TraitBook, 'gpuKindsOf'> | undefined
+  readonly traits?: Pick<TraitTable, 'gpuKindsOf'> | undefined
 }
 
 export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
@@ -65,7 +65,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
     const { peer, nodeId, self, status, rttMs } = member
     const sleeper = mesh.sleepers?.of(peer)
     const record = sleeper?.record ?? member.record
-    const standing = mesh.standing(peer)
+    const adminState = mesh.adminState(peer)
     return {
       peer,
       nodeId,
@@ -73,14 +73,14 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       status,
       rttMs,
       sleep: sleeper?.sleep,
-      barredBy: obstacleOf(standing),
+      barredBy: blockerOf(adminState),
       connected: self || mesh.canReach(peer),
       // A machine that was off since this node started has not told its version, so tasks may wait for it.
       isOutdated: member.record !== undefined && mesh.isOutdated(peer),
       isSubmitter: mesh.isSubmitter(peer),
       ...(mesh.hasWorkerRole(peer) && { hasWorkerRole: true }),
       ...((self ? mesh.runsNoCommandsHere : record?.no_commands) && { runsNoCommands: true }),
-      noSandbox: guestObstacle(record, mesh),
+      noSandbox: guestBlocker(record, mesh),
       remoteExecute: record?.remote_execute === true,
       isRemoteOff: record?.remote_off === true,
       runningTasks: self ? mesh.runningHere : (record?.running_tasks ?? 0),
@@ -93,11 +93,11 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       knowsImages: self || knowsFeature(record, 'images'),
       takesSecrets: self || knowsFeature(record, 'secrets'),
       takesFiles: self || knowsFeature(record, 'files'),
-      filesRoomBytes: record?.files_room_bytes ?? undefined,
+      filesFreeBytes: record?.files_room_bytes ?? undefined,
       functions: self ? mesh.functionsHere : (record?.functions ?? []),
       surface: self ? 'local' : surfaceOf(record, mesh.linkOf(peer)),
       lending: record?.lending === 'first' || record?.lending === 'last' ? record.lending : 'normal',
-      ...(isFrozen(standing, record?.fleet_role) && { onlyByName: 'frozen', lending: 'last' }),
+      ...(isFrozen(adminState, record?.fleet_role) && { onlyByName: 'frozen', lending: 'last' }),
       reservedFor: undefined,
       ...(record === undefined && { lastGpuKinds: mesh.traits?.gpuKindsOf(peer) }),
       capacity: record && capacityOf(record, mesh.self),
@@ -106,7 +106,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
   })
 }
 
-function guestObstacle(record: NodeRecord | undefined, { self, isSubmitter }: MeshFacts): Reason | undefined {
+function guestBlocker(record: NodeRecord | undefined, { self, isSubmitter }: MeshFacts): Reason | undefined {
   const refusal = record?.no_guests
   if (!refusal || self === undefined || !isSubmitter(self)) return undefined
   return refusal.trusted.includes(shortPeer(self))
@@ -156,11 +156,11 @@ export function machineOf(record: NodeRecord): Machine {
   if (known !== undefined) return known
   const { capabilities } = record
   const gpus = gpusOfRecord(record).map((gpu) => ({ ...gpu, reason: knownReason(gpu.reason) }))
-  const troubleOf = (kind: GpuKind): Reason | undefined =>
+  const problemOf = (kind: GpuKind): Reason | undefined =>
     knownReason(record.gpus_withheld?.find(({ uuid }) => uuid === EVERY_DEVICE_OF[kind])?.reason)
   const has = (kind: GpuKind): boolean =>
     gpus.some((gpu) => gpu.kind === kind) ||
-    troubleOf(kind) !== undefined ||
+    problemOf(kind) !== undefined ||
     (kind === 'nvidia' && (record.probe_failures ?? []).length > 0)
   const machine: Machine = {
     gpus,
@@ -169,12 +169,12 @@ export function machineOf(record: NodeRecord): Machine {
     cuda: record.cuda_driver_version ?? undefined,
     cpus: capabilities.cpu_cores ?? undefined,
     labels: capabilities.labels ?? [],
-    limitObstacles: record.limit_obstacles ?? undefined,
+    limitBlockers: record.limit_obstacles ?? undefined,
     engine: record.container_engine ?? undefined,
     isEngineDown: record.container_engine_down === true,
     paths: record.path_names ?? undefined,
-    gpuTrouble: troubleOf('nvidia'),
-    amdTrouble: troubleOf('amd'),
+    gpuProblem: problemOf('nvidia'),
+    amdProblem: problemOf('amd'),
   }
   machines.set(record, machine)
   return machine

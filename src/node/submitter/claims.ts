@@ -110,9 +110,9 @@ export class Claims {
       const ready = await this.init.rpc.request(peer, CLAIM, line, 2 * CLAIM_POLL_MS).catch(() => undefined)
       if (this.lines.get(peer) !== line) return
       if (ready === undefined) return void this.lines.delete(peer)
-      const isNews = ready.join() !== line.ready.join()
+      const isUpdate = ready.join() !== line.ready.join()
       line.ready = ready
-      if (isNews) this.init.changed()
+      if (isUpdate) this.init.changed()
     } while (this.lines.get(peer) === line)
   }
 }

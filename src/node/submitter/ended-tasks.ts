@@ -42,7 +42,7 @@ export class EndedTasks {
     const first = [completed, members].find(({ length }) => length > LIMITS.endedTasksKeptMax / 2) ?? all
     return this.take(
       first
-        .filter(({ task, homecoming }) => !this.isAwaited(task.record) && !homecoming.isExpected)
+        .filter(({ task, resultDownload }) => !this.isAwaited(task.record) && !resultDownload.isExpected)
         .slice(0, DROPPED_AT_ONCE),
     )
   }

@@ -2,12 +2,12 @@
 
 import { LIMITS, present, toCodedError } from '../../base/index.ts'
 import {
+  blockerOfMember,
   type GroupMember,
   isInRound,
   maySave,
   membersOf,
-  obstacleOfMember,
-  type RoundObstacle,
+  type RoundBlocker,
   type SeatAnswer,
   type TaskRecord,
 } from '../../task/index.ts'
@@ -32,7 +32,7 @@ export async function driveGroup(
   if (isRecovered && isInRound(group.task.record)) await new GroupRound(context, tasks, group).finish()
   while (!group.isEnded && !context.isStopped()) {
     if (isInRound(group.task.record)) await new GroupRound(context, tasks, group).run()
-    else await group.news()
+    else await group.nextChange()
   }
 }
 
@@ -67,34 +67,34 @@ class GroupRound {
 
   async run(): Promise<void> {
     await this.written()
-    const obstacle = await this.gather().catch((thrown: unknown) => {
+    const blocker = await this.gather().catch((thrown: unknown) => {
       const { code, message: text } = toCodedError(thrown)
       return { text, isLasting: code !== 'node.stopping' }
     })
     await this.written()
-    await this.finish(obstacle)
+    await this.finish(blocker)
   }
 
   /** Starts the members if they have agreed, and gives them back if not. */
-  async finish(obstacle?: RoundObstacle): Promise<void> {
+  async finish(blocker?: RoundBlocker): Promise<void> {
     if (this.record.state !== 'running') this.cancel()
     else void this.followCancel()
     await Promise.all(Array.from(this.made, ([member, submission]) => this.follow(member, submission)))
-    this.group.handle({ type: 'round-ended', members: this.members, obstacle })
+    this.group.handle({ type: 'round-ended', members: this.members, blocker })
   }
 
   /**
    * Takes one machine after the other, in an order that is the same on all submitters. So of two groups that want the same GPUs,
    * one gets all of them, and they cannot refuse each other again and again.
    */
-  private async gather(): Promise<RoundObstacle | undefined> {
+  private async gather(): Promise<RoundBlocker | undefined> {
     const ranks = membersOf(this.record)
     const missing = ranks.toSorted((one, other) => (one.peer < other.peer ? -1 : 1))
     const heardAt = new Map<GroupMember, number>()
     for (;;) {
       const answers = await this.ask()
-      const obstacle = this.members.map(obstacleOfMember).find(Boolean) ?? this.obstacleIn(answers, heardAt)
-      if (obstacle !== undefined || !this.isWanted) return obstacle
+      const blocker = this.members.map(blockerOfMember).find(Boolean) ?? this.blockerIn(answers, heardAt)
+      if (blocker !== undefined || !this.isWanted) return blocker
       const states = Array.from(answers.values(), (answer) => answer?.state)
       const next = states.every(isSeated) ? missing.shift() : undefined
       const first = answers.get(present(ranks[0], 'rank 0'))
@@ -113,10 +113,10 @@ class GroupRound {
     return new Map(await Promise.all(Array.from(this.made.keys(), askOne)))
   }
 
-  private obstacleIn(
+  private blockerIn(
     answers: ReadonlyMap<GroupMember, SeatAnswer | undefined>,
     heardAt: Map<GroupMember, number>,
-  ): RoundObstacle | undefined {
+  ): RoundBlocker | undefined {
     const now = this.context.scheduler.now()
     for (const [member, answer] of answers) {
       const { peer, nodeId } = member
@@ -148,9 +148,9 @@ class GroupRound {
   }
 
   private async followCancel(): Promise<void> {
-    while (!this.group.isEnded && !this.record.cancelRequested) await this.group.news()
+    while (!this.group.isEnded && !this.record.cancelRequested) await this.group.nextChange()
     this.cancel()
-    while (!this.group.isEnded && maySave(this.record)) await this.group.news()
+    while (!this.group.isEnded && maySave(this.record)) await this.group.nextChange()
     this.cancel()
   }
 
@@ -162,7 +162,7 @@ class GroupRound {
 
   /** Resolves when the members of this round, and their agreement if there is one, are on disk. */
   private async written(): Promise<void> {
-    while (this.group.onDisk?.group !== this.record.group) await this.group.news()
+    while (this.group.onDisk?.group !== this.record.group) await this.group.nextChange()
   }
 
   private pause(): Promise<void> {

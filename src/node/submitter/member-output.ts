@@ -37,7 +37,7 @@ export const arrayOfLog = (key: string): TaskId | undefined =>
   /^(\d+)-members/.exec(key)?.[1] as TaskId | undefined
 
 /** A line after the output of a member that has failed. */
-function failureNote(array: TaskRecord, member: TaskRecord): Uint8Array {
+function failureNotice(array: TaskRecord, member: TaskRecord): Uint8Array {
   if (member.state !== 'failed') return new Uint8Array()
   const label = labelAt(present(array.array, 'an array'), positionOf(array.taskId, member.taskId))
   return Buffer.from(`populi: member ${label} ${stateText(member).split('\n')[0]}\n`)
@@ -82,8 +82,8 @@ export class MemberOutput {
       const from = await member.log(undefined)
       const { begin, end } = from
       const position = positionOf(array.taskId, record.taskId)
-      const note = failureNote(array, record)
-      const { shard, offset } = await this.placeFor(array.taskId, position, end - begin + note.length)
+      const notice = failureNotice(array, record)
+      const { shard, offset } = await this.placeFor(array.taskId, position, end - begin + notice.length)
       const to = await this.logs.open(shardKey(array.taskId, shard))
       for (let at = begin; at < end; ) {
         at = await readOn(from, at, end, async (event) => {
@@ -91,8 +91,8 @@ export class MemberOutput {
         })
         if (at - begin > MiB) await Promise.all(writes.splice(0))
       }
-      if (note.length > 0) writes.push(to.append('stderr', note))
-      const entry: Entry = [position, shard, offset, begin, end + note.length]
+      if (notice.length > 0) writes.push(to.append('stderr', notice))
+      const entry: Entry = [position, shard, offset, begin, end + notice.length]
       const index = await this.logs.open(indexKey(array.taskId))
       writes.push(index.append('stdout', new Uint8Array(Float64Array.from(entry).buffer)))
     }
@@ -147,7 +147,7 @@ export class MemberOutput {
     const id = memberId(whole.task.taskId, position)
     let at = 0
     for (let member = this.find(id); member !== undefined; member = this.find(id)) {
-      const news = member.news()
+      const nextChange = member.nextChange()
       const { isSettled, task } = member
       const log =
         outputEndOf(task.record) > 0 || task.record.attempts > 1 ? await member.log(undefined) : undefined
@@ -156,11 +156,11 @@ export class MemberOutput {
         at = await readOn(log, at, end, report)
       if (at < end) break
       if (isSettled || !follow || signal.aborted) {
-        const chunk = failureNote(whole.task.record, task.record)
+        const chunk = failureNotice(whole.task.record, task.record)
         if (chunk.length > 0) await report({ type: 'output', stream: 'stderr', chunk })
         return undefined
       }
-      await untilAborted(news, signal)
+      await untilAborted(nextChange, signal)
     }
     return at
   }
@@ -256,10 +256,10 @@ function labelled(label: string, report: Report): { readonly report: Report; end
   }
 }
 
-async function untilAborted(news: Promise<void>, signal: AbortSignal): Promise<void> {
+async function untilAborted(nextChange: Promise<void>, signal: AbortSignal): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   const abort = (): void => resolve()
   signal.addEventListener('abort', abort)
-  await Promise.race([news, promise])
+  await Promise.race([nextChange, promise])
   signal.removeEventListener('abort', abort)
 }

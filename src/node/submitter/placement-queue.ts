@@ -54,9 +54,9 @@ import {
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { LinkWatch } from '../members/link-watch.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
-import type { RosterBook } from '../members/roster-book.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
@@ -102,7 +102,7 @@ interface PlacementQueueInit extends Pick<MeshFacts, 'traits'> {
     one(name: 'sleepers'): Sleepers | undefined
     all(name: 'filter'): readonly PlacementFilter[]
   }
-  readonly book: Pick<RosterBook, 'roleOf'>
+  readonly registry: Pick<MemberRegistry, 'roleOf'>
 }
 
 /** The parts of the node that know the mesh and the tasks. */
@@ -186,8 +186,8 @@ export class PlacementQueue {
     }
     if (choice.surface === 'none') {
       this.remember(record.taskId, exclude)
-      const canMakeRoom = candidates.some((node) => hasModelOnGpu(node) || node.sleep !== undefined)
-      this.scanIn(canMakeRoom ? SOON_MS : reservationOf(task.resources) ? CLAIM_AFTER_MS : SCAN_MS)
+      const canMakeSpace = candidates.some((node) => hasModelOnGpu(node) || node.sleep !== undefined)
+      this.scanIn(canMakeSpace ? SOON_MS : reservationOf(task.resources) ? CLAIM_AFTER_MS : SCAN_MS)
     }
     // Turns matter only while other tasks wait.
     else if (this.next !== undefined) this.tookTurn(record.demand.session)
@@ -446,10 +446,10 @@ export class PlacementQueue {
       runsNoCommandsHere: this.init.config.runsNoCommands,
       self: this.init.transport.self,
       functionsHere: (this.init.functions ?? NO_FUNCTIONS).names,
-      standing: orders.standing,
+      adminState: orders.adminState,
       isOutdated: (peer) => !features.canReadState(peer),
-      isSubmitter: (peer) => this.init.book.roleOf(peer) === 'submitter',
-      hasWorkerRole: (peer) => this.init.book.roleOf(peer) === 'worker',
+      isSubmitter: (peer) => this.init.registry.roleOf(peer) === 'submitter',
+      hasWorkerRole: (peer) => this.init.registry.roleOf(peer) === 'worker',
       sleepers: this.init.hooks.one('sleepers'),
     })
   }
@@ -458,14 +458,14 @@ export class PlacementQueue {
   private candidates(except?: TaskId): readonly Candidate[] {
     for (const entry of this.shortages) if (!this.isInForce(entry)) this.shortages.delete(entry[0])
     const nodes = this.members().map(({ capacity, ...node }) => {
-      const news = {
+      const updates = {
         shortage: this.shortages.get(node.peer)?.reason,
         heldFor: this.claims.readyAt(node.peer),
       }
       return {
         ...node,
         reservedFor: this.reserved.get(node.peer),
-        capacity: capacity && { ...capacity, ...news },
+        capacity: capacity && { ...capacity, ...updates },
       }
     })
     return withPlacedTasks(nodes, this.records(), (record) => this.taskOf(record), except)
@@ -530,9 +530,9 @@ class ScanBasis {
 const taskPart = (record: TaskRecord): TaskRecord | string =>
   record.state === 'queued' ? record : `${record.taskId} ${record.attempt?.peer}`
 
-/** Round trips and the notes on sleeping machines change all the time, and no task waits because of them. */
+/** Round trips and the notices on sleeping machines change all the time, and no task waits because of them. */
 const withoutNoise = (key: string, value: unknown): unknown =>
-  key === 'rttMs' || key === 'note' ? undefined : value
+  key === 'rttMs' || key === 'notice' ? undefined : value
 
 /** The times at which something about a waiting task changes by itself. */
 function timesOf({ state, createdUnixMs, deadlineUnixMs }: TaskRecord): readonly number[] {

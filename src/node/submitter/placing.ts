@@ -12,7 +12,7 @@ import {
   type TaskRecord,
 } from '../../task/index.ts'
 import type { NodeConfig } from '../config/index.ts'
-import { noSuchNode } from '../members/roster-book.ts'
+import { noSuchNode } from '../members/member-registry.ts'
 import { workBytes } from './task-work.ts'
 
 /** The part of the record that placement needs. */

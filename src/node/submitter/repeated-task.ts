@@ -14,8 +14,8 @@ export function repeatedTask(record: TaskRecord, { onlyFailed, secretValues }: R
   const refused = (why: string): CodedError => new CodedError('task.no_retry', { taskId, why })
   const command = commandOf(record.work)
   if (command === undefined) throw refused('it is a call of a function')
-  const obstacle = obstacleOf(record, command)
-  if (obstacle !== undefined) throw refused(obstacle)
+  const blocker = blockerOf(record, command)
+  if (blocker !== undefined) throw refused(blocker)
   if (onlyFailed && record.state === 'completed') throw refused('it has completed')
   const { argv, cwd, env, timeout_ms: timeoutMs, files } = command
   // The new task gets a token of its own.
@@ -50,7 +50,7 @@ export function repeatedTask(record: TaskRecord, { onlyFailed, secretValues }: R
   }
 }
 
-function obstacleOf(
+function blockerOf(
   { endedUnixMs, schedule, inputRead = 0 }: TaskRecord,
   { group, terminal, inside }: Command,
 ): string | undefined {

@@ -9,7 +9,7 @@ import { LIMITS, type PeerId, type TaskId } from '../../base/index.ts'
 import { sizeOfRanges } from '../../base/values/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
-import type { RosterBook } from '../members/roster-book.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
 import { EMPTY, peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { GIVES } from '../roles/role-table.ts'
@@ -32,7 +32,7 @@ interface RollCallInit {
   readonly rpc: Rpc
   readonly transport: Pick<Transport, 'self' | 'connectedPeers' | 'onPeer'>
   readonly scheduler: Scheduler
-  readonly book: Pick<RosterBook, 'list' | 'isAdmitted' | 'nameOf' | 'roleOf'>
+  readonly registry: Pick<MemberRegistry, 'list' | 'isAdmitted' | 'nameOf' | 'roleOf'>
   readonly meta: MetaStore
   /** The tasks of this submitter that the worker of this node runs. */
   readonly runningFor: (submitter: PeerId) => readonly number[]
@@ -86,15 +86,18 @@ export class RollCall {
   }
 
   /** @returns what a new attempt of the task has to wait for, as text for people. */
-  async obstacleOf(task: TaskId): Promise<string | undefined> {
+  async blockerOf(task: TaskId): Promise<string | undefined> {
     if (!this.isInherited(task)) return undefined
     if (!this.isSettled(task)) return 'waiting for the connections to settle after the restart of this node'
-    const { transport, book } = this.init
+    const { transport, registry } = this.init
     const connected = transport.connectedPeers()
-    const workers = book
+    const workers = registry
       .list()
       .map(({ peer }) => peer)
-      .filter((peer) => peer !== transport.self && book.isAdmitted(peer) && book.roleOf(peer) !== 'submitter')
+      .filter(
+        (peer) =>
+          peer !== transport.self && registry.isAdmitted(peer) && registry.roleOf(peer) !== 'submitter',
+      )
     const mayRunIt = (peer: PeerId): boolean =>
       !this.init.isTooOld(peer) && this.running.get(peer)?.has(Number(task)) !== false
     await Promise.all(workers.filter((peer) => connected.includes(peer) && mayRunIt(peer)).map(this.ask))
@@ -105,7 +108,7 @@ export class RollCall {
       (peer) => this.isRestored || this.running.has(peer) || connected.includes(peer),
     )
     if (awaited.length === 0) return undefined
-    const names = awaited.map((peer) => book.nameOf(peer)).join(' and ')
+    const names = awaited.map((peer) => registry.nameOf(peer)).join(' and ')
     const why = this.isRestored ? ', because the data directory of this node is an older copy' : ''
     return `waiting for ${names} to confirm that no other attempt of the task runs there${why}`
   }

@@ -18,11 +18,11 @@ import {
 import type { Pull, SecretValues } from '../../task/index.ts'
 import {
   type Attempt,
-  addMemberHome,
+  addMemberDownload,
   attemptFields,
   attemptNameIn,
-  type ComeHome,
   commandOf,
+  type DownloadState,
   hasSecrets,
   hasTerminal,
   isFinal,
@@ -42,8 +42,8 @@ import {
 import type { FilesMoved, WindowSize } from '../control/views/task-view.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import { LateOutput, type ReadableLog } from './late-output.ts'
+import { needsNewScan, ResultDownload } from './result-download.ts'
 import { canSend, reach, SETTLING_MS, type SubmitterContext, wakeAt } from './submitter-context.ts'
-import { needsNewLook, TaskHomecoming } from './task-homecoming.ts'
 import { TaskInput } from './task-input.ts'
 import { TaskLease } from './task-lease.ts'
 import { gapText, type Output, TaskOutput } from './task-output.ts'
@@ -72,7 +72,7 @@ export class Submission {
   readonly lateOutput: LateOutput
   /** Standard input for the command; `undefined` when it reads from `/dev/null`. */
   readonly input: TaskInput | undefined
-  readonly homecoming: TaskHomecoming
+  readonly resultDownload: ResultDownload
   /** Keys of the window are the standard input. */
   private readonly isTyped: boolean
   /** Resolves when the task is on disk. From then on it is certain to get a result. */
@@ -95,7 +95,7 @@ export class Submission {
   private isProceeding = false
   private settled = false
   private stopUnseen: StopTimer | undefined
-  private nextNews: PromiseWithResolvers<void> | undefined
+  private nextUpdate: PromiseWithResolvers<void> | undefined
   private readonly acceptedNow = Promise.withResolvers<void>()
   private readonly endedNow = Promise.withResolvers<void>()
 
@@ -125,11 +125,11 @@ export class Submission {
     this.input = command?.input === true ? new TaskInput(this.isTyped, task.record.inputRead) : undefined
     this.accepted = this.acceptedNow.promise
     this.ended = this.endedNow.promise
-    this.homecoming = new TaskHomecoming({
+    this.resultDownload = new ResultDownload({
       context,
       record: () => this.task.record,
       report: (progress) => this.filesMoved({ way: 'home', ...progress }),
-      told: (home, attempt) => this.noteHome({ ...home, atUnixMs: context.clock.wall() }, attempt),
+      told: (home, attempt) => this.recordHome({ ...home, atUnixMs: context.clock.wall() }, attempt),
       noted: (change) => this.handle({ type: 'folder-noted', change }),
     })
     this.done = this.ended.then(() => this.home()).then(() => this.reader.settled)
@@ -158,11 +158,11 @@ export class Submission {
   /** Resolves when the task has ended and its files are home, or when it is known why they are not. */
   readonly home = async (): Promise<void> => {
     await this.ended
-    await this.homecoming.afterEnd()
+    await this.resultDownload.afterEnd()
   }
 
   /** An array learns of results with the end of their member, and here of those that come later or from an earlier attempt. */
-  private noteHome(home: ComeHome, attempt: number | undefined): void {
+  private recordHome(home: DownloadState, attempt: number | undefined): void {
     const { partOf, folder, taskId, attempt: newest, earlier } = this.task.record
     const whole = partOf && this.context.find(partOf)
     const { array, folder: all } = whole?.task.record ?? {}
@@ -176,21 +176,21 @@ export class Submission {
     )
       whole?.handle({
         type: 'folder-noted',
-        change: addMemberHome(all, node, home, attempt === undefined ? folder?.home : undefined),
+        change: addMemberDownload(all, node, home, attempt === undefined ? folder?.home : undefined),
       })
     this.handle({ type: 'files-home', home, attempt })
   }
 
   /** The folder is uploaded as it is now. @throws CodedError */
-  async lookAgain(): Promise<void> {
-    const git = await this.context.homecomings().lookAgain(this.task.record)
+  async rescan(): Promise<void> {
+    const git = await this.context.resultDownloads().rescan(this.task.record)
     if (git !== undefined) this.handle({ type: 'folder-noted', change: { git } })
   }
 
   /** Resolves when the task has changed or its log has grown. */
-  news(): Promise<void> {
-    this.nextNews ??= Promise.withResolvers()
-    return this.nextNews.promise
+  nextChange(): Promise<void> {
+    this.nextUpdate ??= Promise.withResolvers()
+    return this.nextUpdate.promise
   }
 
   /** The output of the task, or of one of its earlier attempts. @throws CodedError `task.no_such_attempt` */
@@ -237,11 +237,13 @@ export class Submission {
   }
 
   private tellWindow(
-    news: { type: 'remote_task_keys'; keys: Uint8Array } | ({ type: 'remote_task_window' } & WindowSize),
+    nextChange:
+      | { type: 'remote_task_keys'; keys: Uint8Array }
+      | ({ type: 'remote_task_window' } & WindowSize),
   ): void {
     const { idempotencyKey, attempt } = this.task.record
     if (attempt === undefined || this.isEnded) return
-    this.context.link.send(attempt.peer, { ...news, ...attemptFields(idempotencyKey, attempt) })
+    this.context.link.send(attempt.peer, { ...nextChange, ...attemptFields(idempotencyKey, attempt) })
   }
 
   /** A terminal without a window ends after a while. Each new window begins that time again. */
@@ -372,7 +374,7 @@ export class Submission {
       case 'noted':
         return this.tell(effect.change)
       case 'files-recorded':
-        return this.homecoming.recorded(effect.attempt)
+        return this.resultDownload.recorded(effect.attempt)
       case 'cancelling':
         return this.context.events.taskCancelling(this.task.record)
       case 'ended':
@@ -413,12 +415,12 @@ export class Submission {
   }
 
   private place({ exclude, patient, short }: Extract<SubmitterEffect, { type: 'place' }>): void {
-    const look = (): void =>
+    const poll = (): void =>
       this.handle(this.missingSecret() ?? this.context.place(this.task.record, exclude, short))
-    if (patient) this.context.scheduler.after(SETTLING_MS, look)
+    if (patient) this.context.scheduler.after(SETTLING_MS, poll)
     // If the folder cannot be read, the attempt fails and says so.
-    else if (needsNewLook(this.task.record)) this.lookAgain().then(look, look)
-    else look()
+    else if (needsNewScan(this.task.record)) this.rescan().then(poll, poll)
+    else poll()
   }
 
   private missingSecret(): SubmitterEvent | undefined {
@@ -511,8 +513,8 @@ export class Submission {
     const { record } = this.task
     if (record.folder === undefined) sayResult()
     else {
-      void this.homecoming.afterEnd().then(sayResult)
-      this.context.homecomings().ended(record)
+      void this.resultDownload.afterEnd().then(sayResult)
+      this.context.resultDownloads().ended(record)
     }
     if (hasSecrets(record.work)) this.context.secrets().release(record.taskId)
     this.context.ended(this)
@@ -528,7 +530,7 @@ export class Submission {
   }
 
   private tellFollowers(): void {
-    this.nextNews?.resolve()
-    this.nextNews = undefined
+    this.nextUpdate?.resolve()
+    this.nextUpdate = undefined
   }
 }

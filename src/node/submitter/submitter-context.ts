@@ -9,8 +9,8 @@ import {
 } from '../../base/index.ts'
 import type {
   Binding,
-  ComeHome,
   Command,
+  DownloadState,
   EarlierAttempt,
   FilesProgress,
   JournalStore,
@@ -37,8 +37,8 @@ export const SETTLING_MS = 3000
 
 export type Git = NonNullable<TaskRecord['folder']>['git']
 
-/** Brings the files home that tasks have made or changed. */
-export interface Homecomings {
+/** Downloads the files that tasks have made or changed. */
+export interface ResultDownloads {
   /** Calls back after a while, unless the node stops. */
   later(callback: () => void): void
   /** @param of an earlier attempt instead of the one that has ended the task. @throws CodedError */
@@ -46,16 +46,19 @@ export interface Homecomings {
     record: TaskRecord,
     report: (progress: FilesProgress) => void,
     of?: EarlierAttempt,
-  ): Promise<ComeHome>
+  ): Promise<DownloadState>
   /**
    * What the newest attempt has made so far, or has left without a report. It stays at the worker, too.
    * @returns `undefined` when the worker has nothing of it. @throws CodedError
    */
-  bringSoFar(record: TaskRecord, report: (progress: FilesProgress) => void): Promise<ComeHome | undefined>
+  bringSoFar(
+    record: TaskRecord,
+    report: (progress: FilesProgress) => void,
+  ): Promise<DownloadState | undefined>
   /** Puts the checkpoints of a task that has ended into its folder. @returns `undefined` when there are none. @throws CodedError */
-  bringCheckpoints(record: TaskRecord): Promise<ComeHome | undefined>
+  bringCheckpoints(record: TaskRecord): Promise<DownloadState | undefined>
   /** The folder of a task that no node executes is uploaded as it is now. @throws CodedError */
-  lookAgain(record: TaskRecord): Promise<Git>
+  rescan(record: TaskRecord): Promise<Git>
   /** The task will not start again, and needs no snapshot of its folder. */
   ended(record: TaskRecord): void
   /** Deletes them at the worker. @throws CodedError */
@@ -101,7 +104,7 @@ export interface SubmitterContext {
   /** Whether the node passes standard input to commands. */
   readonly takesInput: (peer: PeerId) => boolean
   readonly runsSchedulesOf: (author: PeerId) => boolean
-  readonly homecomings: () => Homecomings
+  readonly resultDownloads: () => ResultDownloads
   readonly secrets: () => TaskSecrets
   /** Replaces the command of one rank of a group, before it is sent to its node. */
   readonly rankCommand?: (group: TaskRecord, command: Command, node: string) => Command | undefined
@@ -110,7 +113,7 @@ export interface SubmitterContext {
   readonly rollCall: {
     start(unfinished: readonly TaskRecord[]): void
     isSettled(task: TaskId): boolean
-    obstacleOf(task: TaskId): Promise<string | undefined>
+    blockerOf(task: TaskId): Promise<string | undefined>
   }
   readonly fatal: (error: CodedError) => void
   /** The stores are about to be closed, so nothing new may begin. */
@@ -130,7 +133,7 @@ export function canSend(
 }
 
 /** For a node without the feature `files`, whose tasks have no folder. */
-export const NO_HOMECOMINGS: Homecomings = {
+export const NO_RESULT_DOWNLOADS: ResultDownloads = {
   bringHome: async () => present<never>(undefined, 'the feature files'),
   bringSoFar: async () => undefined,
   bringCheckpoints: async () => undefined,
@@ -138,7 +141,7 @@ export const NO_HOMECOMINGS: Homecomings = {
   drop: async () => undefined,
   release: () => undefined,
   later: () => undefined,
-  lookAgain: async () => undefined,
+  rescan: async () => undefined,
   forget: () => undefined,
 }
 
@@ -146,13 +149,13 @@ type Tell = (event: SubmitterEvent) => void
 
 /** Waits for a time, and tells the task with an event. */
 export function wakeAt({ clock, scheduler }: SubmitterContext, at: BootMs, tell: Tell): void {
-  const look = (): void => {
+  const poll = (): void => {
     const leftMs = at - clock.now()
     // A timer may fire slightly early, and does not count the time that this machine slept.
-    if (leftMs > 0) scheduler.after(Math.ceil(leftMs), look)
+    if (leftMs > 0) scheduler.after(Math.ceil(leftMs), poll)
     else tell({ type: 'span-over' })
   }
-  look()
+  poll()
 }
 
 /** Waits for a connection, and tells the task with an event. */

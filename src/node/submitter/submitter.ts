@@ -473,7 +473,7 @@ async function followDependency(
 }
 
 async function failureOf(
-  { homecomings }: SubmitterContext,
+  { resultDownloads }: SubmitterContext,
   later: Submission,
   { taskId, anyEnd }: Dependency,
   earlier: Submission,
@@ -486,14 +486,14 @@ async function failureOf(
   // The later task usually needs the files that the earlier one has made.
   await earlier.home()
   const { folder } = later.task.record
-  for (const { homecoming, task } of [earlier, ...tasks.membersOf(taskId)]) {
+  for (const { resultDownload, task } of [earlier, ...tasks.membersOf(taskId)]) {
     if (task.record.folder?.home?.state === 'kept' && task.record.folder.path === folder?.path)
-      await homecoming.try(true)
-    while (homecoming.isExpected && !later.isEnded)
-      await new Promise<void>((resolve) => homecomings().later(resolve))
+      await resultDownload.try(true)
+    while (resultDownload.isExpected && !later.isEnded)
+      await new Promise<void>((resolve) => resultDownloads().later(resolve))
   }
   try {
-    if (!later.isEnded && folder?.followsChanges === true) await later.lookAgain()
+    if (!later.isEnded && folder?.followsChanges === true) await later.rescan()
     return undefined
   } catch (thrown) {
     return `its folder cannot be uploaded after task ${taskId}: ${toCodedError(thrown).message}`

@@ -39,7 +39,7 @@ export async function untilStarted(submission: Submission, scheduler: Scheduler)
   const late = Promise.withResolvers<'late'>()
   const stopTimer = scheduler.after(START_MS_MAX, () => late.resolve('late'))
   while (isStarting(submission.task.record))
-    if ((await Promise.race([submission.news(), late.promise])) === 'late') break
+    if ((await Promise.race([submission.nextChange(), late.promise])) === 'late') break
   stopTimer()
 }
 

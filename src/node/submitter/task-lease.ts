@@ -13,7 +13,7 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import type { LeaseTerms, SubmitterEvent, TaskRecord } from '../../task/index.ts'
-import { obstacleOfRefusal } from '../members/order-bars.ts'
+import { blockerOfRefusal } from '../members/order-bars.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
 /** Longer than an election. After this time a task that was offered to no node may run on the submitting node. */
@@ -117,8 +117,8 @@ export class TaskLease {
     const scopeKey = `task:${taskId}` as ScopeKey
     if (schedule !== undefined && !context.runsSchedulesOf(schedule.author)) return WITHDRAWN
     if (isTooLateToRepeat(record, context.clock.wall())) return TOO_LATE
-    const obstacle = await context.rollCall.obstacleOf(taskId)
-    if (obstacle !== undefined) return { type: 'lease-held', detail: obstacle }
+    const blocker = await context.rollCall.blockerOf(taskId)
+    if (blocker !== undefined) return { type: 'lease-held', detail: blocker }
     const terms = await this.termsFor(holder)
     if ('type' in terms) return terms
     const { ttlMs } = terms.start
@@ -142,7 +142,7 @@ export class TaskLease {
       if (code === 'node.stopping') return undefined
       if (code === 'lease.held' || code === 'lease.cooling') return { type: 'lease-held' }
       if (code === 'schedule.changed' || code === 'schedule.unknown') return WITHDRAWN
-      const reason = obstacleOfRefusal(code)
+      const reason = blockerOfRefusal(code)
       if (reason !== undefined) return { type: 'holder-barred', reason, detail }
       return await this.unavailable(holder, detail)
     }

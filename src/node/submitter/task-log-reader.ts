@@ -14,7 +14,7 @@ export interface PrintingTask {
   /** All of the task's output is in its log. */
   readonly isSettled: boolean
   /** Resolves when the log has grown or the task has changed. */
-  news(): Promise<void>
+  nextChange(): Promise<void>
 }
 
 const LINE_FEED = 0x0a
@@ -40,12 +40,12 @@ export async function readTaskLog(
   while (!signal.aborted) {
     // Asked for before the end of the log is read: everything before that end is reported now, and everything after it
     // settles this promise.
-    const news = task.news()
+    const nextChange = task.nextChange()
     const { isSettled } = task
     const end = follow ? log.end : moment
     if (at < end) at = await readOn(log, at, end, report)
     else if (isSettled || !follow) return
-    else await Promise.race([news, aborted])
+    else await Promise.race([nextChange, aborted])
   }
   throw new CodedError('node.stopping')
 }

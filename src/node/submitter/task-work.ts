@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { basename } from 'node:path'
 import { CodedError, type Demand, hasLimits, KiB, LIMITS, refuseUnstorable } from '../../base/index.ts'
-import type { Command, FilesAlong, Work } from '../../task/index.ts'
+import type { Command, UploadedFolder, Work } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 
 /** The input is JSON within JSON, which may double its size. */
@@ -48,7 +48,7 @@ export function workOf(
       ? {}
       : {
           files: {
-            ...filesAlong(request.folder, request.folderBytes),
+            ...describeUpload(request.folder, request.folderBytes),
             ...request.copyOf,
             ...(request.folder.isShared && { shared: request.folder.snapshot ?? request.names?.taskId }),
           },
@@ -104,10 +104,10 @@ export const workspaceIdOf = (folder: string): string =>
   createHash('sha256').update(folder).digest('hex').slice(0, 16)
 
 /** How the envelope names the folder. The worker learns no more of its path than the last name. */
-function filesAlong(
+function describeUpload(
   { path, inside, setup, checkpoint }: NonNullable<RunRequest['folder']>,
   bytes: number | undefined,
-): FilesAlong {
+): UploadedFolder {
   return {
     workspace: workspaceIdOf(path),
     name: basename(path) || 'root',

@@ -34,7 +34,7 @@ import {
   executionIdOf,
   functionSpec,
   outcomeOf,
-  overruledNotes,
+  overruledNotices,
 } from './execution-spec.ts'
 import type { GroupSeat } from './group-seat.ts'
 import type { WorkerContext } from './worker-context.ts'
@@ -71,7 +71,7 @@ export class AttemptExecution {
   private seat: GroupSeat | undefined
   private started: Promise<void> = Promise.resolve()
   /** Lines for the user, which precede the output of the command. */
-  private notes = ''
+  private notices = ''
   /** Present while a command runs that can still get a warning. */
   private warnable: { readonly since: number; readonly hasSecrets: boolean } | undefined
   private warning: Promise<void> | undefined
@@ -246,7 +246,7 @@ export class AttemptExecution {
     const asked = present(commandOf(work), 'a command')
     const spec = this.specOf(record, around, asked)
     const meant = withPaths(asked, (around ?? record).resources?.paths, context.config.paths)
-    this.notes = overruledNotes(meant.env, spec.env)
+    this.notices = overruledNotices(meant.env, spec.env)
     return context.executor.run(context.confine?.(record, spec) ?? spec, reader)
   }
 
@@ -309,12 +309,12 @@ export class AttemptExecution {
 
   private follow(execution: Execution, { work, resources }: OfferRecord): void {
     this.execution = execution
-    const notes = (this.files?.notes ?? '') + this.notes
+    const notices = (this.files?.notices ?? '') + this.notices
     this.started = execution.started.then(
-      ({ pid }) => (notes === '' ? this.init.onStarted(pid) : this.startWith(notes, pid)),
+      ({ pid }) => (notices === '' ? this.init.onStarted(pid) : this.startWith(notices, pid)),
       () => undefined, // `ended` tells why
     )
-    const ended = notes === '' ? execution.ended : this.started.then(() => execution.ended)
+    const ended = notices === '' ? execution.ended : this.started.then(() => execution.ended)
     const command = work && commandOf(work)
     // A line would destroy the screen of a program in a terminal.
     if (command !== undefined && command.terminal === undefined)
@@ -329,9 +329,9 @@ export class AttemptExecution {
     this.cancelTimeout = this.init.context.scheduler.after(timeoutMs, () => this.init.stop('timeout'))
   }
 
-  private async startWith(notes: string, pid: number): Promise<void> {
+  private async startWith(notices: string, pid: number): Promise<void> {
     await this.init.onStarted(pid)
-    await this.init.output.take('stderr', new TextEncoder().encode(notes))
+    await this.init.output.take('stderr', new TextEncoder().encode(notices))
   }
 
   private notStarted(cause: Outcome['cause'], error: string, errorCode?: string): void {

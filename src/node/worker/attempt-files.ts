@@ -50,8 +50,8 @@ export class AttemptFiles {
   private readonly leaving = new AbortController()
   private readonly unwanted = new AbortController()
   private readonly settled = Promise.withResolvers<void>()
-  /** Notes about the copy that the user sees before the output of the command. */
-  notes = ''
+  /** Notices about the copy that the user sees before the output of the command. */
+  notices = ''
   private stopped: StopCause | 'stopped' | undefined
 
   constructor(init: AttemptFilesInit) {
@@ -70,8 +70,8 @@ export class AttemptFiles {
     context
       .files()
       .bring(record, report, signal)
-      .then((notes) => {
-        this.notes = notes.map((note) => `populi: ${note}\n`).join('')
+      .then((notices) => {
+        this.notices = notices.map((notice) => `populi: ${notice}\n`).join('')
         signal.throwIfAborted()
         ready()
       })

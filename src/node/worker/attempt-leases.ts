@@ -2,7 +2,7 @@
  * The leases that one attempt executes under: the authority's lease, and for an attached task a second one from its
  * submitter. Both start with the offer and count from the same reading of this node's clock (ADR 0017). Each then has
  * its own span, which `HeldLease` counts from the moment when the renewal request was sent, and each is renewed after a
- * third of it. The execution must be quiet before the earlier one ends.
+ * third of it. The execution must be terminated before the earlier one ends.
  *
  * A bound attempt does not depend on the authority's lease, and may have none. It renews the lease as long as that exists,
  * so that admins see it and can revoke it.

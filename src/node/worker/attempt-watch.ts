@@ -3,7 +3,7 @@
  * 0011).
  */
 import { type BootMs, bootMs, type Clock } from '../../base/index.ts'
-import { isDrainOver, type Standing } from '../../membership/index.ts'
+import { type AdminState, isDrainOver } from '../../membership/index.ts'
 import { hasTerminal, type OfferedTask, type OfferRecord, type StopCause } from '../../task/index.ts'
 
 const NEVER = bootMs(Number.MAX_SAFE_INTEGER)
@@ -12,19 +12,19 @@ type OrderedEnd = 'drain-deadline' | 'quarantined'
 
 export class AttemptWatch {
   private readonly clock: Clock
-  private readonly standing: () => Standing
+  private readonly adminState: () => AdminState
   /** `tick` finds nothing before this time, unless an order arrives. */
   readonly dueAt: BootMs
 
-  constructor(clock: Clock, standing: () => Standing, { deadlineAt = NEVER }: OfferRecord) {
+  constructor(clock: Clock, adminState: () => AdminState, { deadlineAt = NEVER }: OfferRecord) {
     this.clock = clock
-    this.standing = standing
+    this.adminState = adminState
     this.dueAt = deadlineAt
   }
 
   /** Whether the node may keep a lease: it is neither quarantined nor retired. */
   get mayRenew(): boolean {
-    return mayRenew(this.standing())
+    return mayRenew(this.adminState())
   }
 
   /** The cause to report when a lease is lost now. */
@@ -34,7 +34,7 @@ export class AttemptWatch {
 
   /** The reason why nothing may start now. */
   private get barredBy(): OrderedEnd | undefined {
-    if (isDrainOver(this.standing(), this.clock.wall())) return 'drain-deadline'
+    if (isDrainOver(this.adminState(), this.clock.wall())) return 'drain-deadline'
     return this.mayRenew ? undefined : 'quarantined'
   }
 
@@ -52,4 +52,4 @@ export class AttemptWatch {
 /** A person with a terminal can begin new work at any time, so it ends at once. */
 const isOpenTo = ({ work }: OfferRecord): boolean => work !== undefined && hasTerminal(work)
 
-const mayRenew = ({ isQuarantined, isRetired }: Standing): boolean => !isQuarantined && !isRetired
+const mayRenew = ({ isQuarantined, isRetired }: AdminState): boolean => !isQuarantined && !isRetired

@@ -92,7 +92,7 @@ export function containerSpec(
 }
 
 /** A line for each variable of `--env` that the node has replaced. Values stay out, because they may be secret. */
-export function overruledNotes(
+export function overruledNotices(
   asked: Readonly<Record<string, string>>,
   given: Readonly<Record<string, string>>,
 ): string {

@@ -36,7 +36,7 @@ export class FinishedOffers {
         finished.at - at < LIMITS.finishedOfferKeptMs && this.keys.size <= LIMITS.finishedOffersKeptMax
       if (isKept) return
       this.keys.delete(oldest)
-      this.journal.note(oldest, () => undefined)
+      this.journal.track(oldest, () => undefined)
     }
   }
 }

@@ -52,8 +52,8 @@ export class MaskedOutput implements AttemptOutput {
     const names = [...new Set(STREAMS.flatMap((stream) => [...this.masks[stream].found]))].sort()
     try {
       for (const stream of STREAMS) await this.pass(stream, this.masks[stream].release())
-      const note = `${this.isLineOpen ? lineEnd : ''}populi: the output has asterisks in place of the value of ${names.join(', ')}${lineEnd}`
-      if (names.length > 0) await this.pass('stderr', Buffer.from(note))
+      const notice = `${this.isLineOpen ? lineEnd : ''}populi: the output has asterisks in place of the value of ${names.join(', ')}${lineEnd}`
+      if (names.length > 0) await this.pass('stderr', Buffer.from(notice))
     } catch {
       // The result must not depend on a spool that cannot be opened.
     }

@@ -4,7 +4,7 @@ import type { JournalStore } from '../../task/index.ts'
 type ValueNow = () => Uint8Array | undefined
 
 /**
- * The worker's journal. Most changes of an attempt need no write of their own. They are noted, and written together
+ * The worker's journal. Most changes of an attempt need no write of their own. They are recorded, and written together
  * with the next change that a caller waits for, or at the worker's next tick. A short attempt is written once for all
  * of its changes.
  */
@@ -16,28 +16,28 @@ export class OfferJournal {
     this.store = store
   }
 
-  get hasNotes(): boolean {
+  get hasNotices(): boolean {
     return this.noted.size > 0
   }
 
   /** Durable when it resolves. @throws CodedError `store.write_failed` */
   write(key: string, value: Uint8Array): Promise<void> {
     this.noted.delete(key)
-    return this.store.write([{ key, value }, ...this.takeNotes()])
+    return this.store.write([{ key, value }, ...this.takeNotices()])
   }
 
-  note(key: string, value: ValueNow): void {
+  track(key: string, value: ValueNow): void {
     this.noted.set(key, value)
   }
 
-  /** Writes everything that was noted. @throws CodedError `store.write_failed` */
+  /** Writes everything that was recorded. @throws CodedError `store.write_failed` */
   async flush(): Promise<void> {
-    if (this.hasNotes) await this.store.write(this.takeNotes())
+    if (this.hasNotices) await this.store.write(this.takeNotices())
   }
 
-  private takeNotes(): { readonly key: string; readonly value: Uint8Array | undefined }[] {
-    const notes = Array.from(this.noted, ([key, value]) => ({ key, value: value() }))
+  private takeNotices(): { readonly key: string; readonly value: Uint8Array | undefined }[] {
+    const notices = Array.from(this.noted, ([key, value]) => ({ key, value: value() }))
     this.noted.clear()
-    return notes
+    return notices
   }
 }

@@ -22,7 +22,7 @@ interface OutputSpoolInit {
   readonly clock: Pick<Clock, 'now'>
   readonly send: SendOutput
   /** The log cannot be read. */
-  readonly onTrouble: (error: unknown) => void
+  readonly onProblem: (error: unknown) => void
 }
 
 export class OutputSpool implements AttemptOutput {
@@ -76,7 +76,7 @@ export class OutputSpool implements AttemptOutput {
     if (this.acknowledgedBytes > this.sentBytes) this.goOnAt(this.acknowledgedBytes)
     if (this.acknowledgedBytes - this.trimmedBytes >= LIMITS.outputWindowBytesMin) {
       this.trimmedBytes = this.acknowledgedBytes
-      log.trim(this.acknowledgedBytes).catch(this.init.onTrouble)
+      log.trim(this.acknowledgedBytes).catch(this.init.onProblem)
     }
     void this.pump()
   }
@@ -109,7 +109,7 @@ export class OutputSpool implements AttemptOutput {
     try {
       await this.opened()
     } catch (thrown) {
-      this.init.onTrouble(thrown)
+      this.init.onProblem(thrown)
     }
   }
 
@@ -165,7 +165,7 @@ export class OutputSpool implements AttemptOutput {
       await this.sendFrom(await this.opened())
     } catch (thrown) {
       // The submitter notices the gap. Output that cannot be read must not delay the result.
-      this.init.onTrouble(thrown)
+      this.init.onProblem(thrown)
       this.emptyBytes = this.log?.end ?? 0
     }
   }

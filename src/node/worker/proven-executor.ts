@@ -17,17 +17,17 @@ import type { ProcessIdentity } from '../../os/index.ts'
 import type { Executor } from './worker-context.ts'
 
 /** See `DeviceWatch`. */
-interface DeviceQuiet {
+interface DeviceRelease {
   prove(processes: readonly ProcessIdentity[], by: BootMs | undefined): Promise<boolean>
 }
 
 export class ProvenExecutor implements Executor {
   private readonly executor: Executor
-  private readonly devices: DeviceQuiet
+  private readonly devices: DeviceRelease
   private readonly proofMs: number
 
   /** @param proofMs the time between KILL and the end of the lease that is reserved for the proof. */
-  constructor(executor: Executor, devices: DeviceQuiet, proofMs: number) {
+  constructor(executor: Executor, devices: DeviceRelease, proofMs: number) {
     this.executor = executor
     this.devices = devices
     this.proofMs = proofMs
@@ -53,14 +53,14 @@ export class ProvenExecutor implements Executor {
   proveLeftovers(leftovers: readonly Leftover[]): Promise<readonly Leftover[]> {
     return Promise.all(
       leftovers.map(async (leftover) => {
-        const isQuiet = await this.devices.prove(leftover.processes, undefined)
-        return { ...leftover, quiet: leftover.quiet && isQuiet }
+        const isTerminated = await this.devices.prove(leftover.processes, undefined)
+        return { ...leftover, quiet: leftover.quiet && isTerminated }
       }),
     )
   }
 
   private async proven(end: ExecutionEnd, { killAt }: ExecutionDeadline): Promise<ExecutionEnd> {
-    const isQuiet = await this.devices.prove(end.processes ?? [], bootMs(killAt + this.proofMs))
-    return isQuiet ? end : { ...end, quiet: false }
+    const isTerminated = await this.devices.prove(end.processes ?? [], bootMs(killAt + this.proofMs))
+    return isTerminated ? end : { ...end, quiet: false }
   }
 }

@@ -20,7 +20,7 @@ export interface Ticket extends Request {
   readonly turn: number
 }
 
-interface Standing {
+interface LinePosition {
   /** The tickets that may take their need now. */
   readonly ready: ReadonlySet<Ticket>
   /** The amounts that these and the due tickets keep from later ones. */
@@ -60,9 +60,9 @@ export class ReservationLine {
     if (!this.holders.delete(ticket)) this.waiting = this.waiting.filter((one) => one !== ticket)
   }
 
-  /** @param room what the machine has for all reservations together. @returns what is lacking, if the ticket is not ready. */
-  take(ticket: Ticket, room: Amount): 'cores' | 'memory' | undefined {
-    const { ready, free } = this.standing(room, ticket)
+  /** @param available what the machine has for all reservations together. @returns what is lacking, if the ticket is not ready. */
+  take(ticket: Ticket, available: Amount): 'cores' | 'memory' | undefined {
+    const { ready, free } = this.position(available, ticket)
     this.leave(ticket)
     if (!ready.has(ticket)) return lackOf(ticket.need, free) ?? 'cores'
     this.holders.add(ticket)
@@ -70,15 +70,15 @@ export class ReservationLine {
   }
 
   /** @param last the line is followed up to this ticket. */
-  standing(room: Amount, last?: Ticket): Standing {
+  position(available: Amount, last?: Ticket): LinePosition {
     const ready = new Set<Ticket>()
     const heldBack = new Map<Ticket, Amount>()
-    let free = minus(room, this.heldBefore(Number.POSITIVE_INFINITY))
+    let free = minus(available, this.heldBefore(Number.POSITIVE_INFINITY))
     for (const ticket of this.waiting) {
       const { need, turn } = ticket
       if (lackOf(need, free) === undefined) ready.add(ticket)
       if (ticket === last) break
-      if (!ready.has(ticket) && lackOf(need, minus(room, this.heldBefore(turn))) !== undefined) continue
+      if (!ready.has(ticket) && lackOf(need, minus(available, this.heldBefore(turn))) !== undefined) continue
       heldBack.set(ticket, need)
       free = minus(free, need)
     }

@@ -110,7 +110,7 @@ export class Reservations {
   /** Puts the offer in line. Resolves when it is ready or has waited long enough; `undefined` when `take` can decide now. */
   wait(record: OfferRecord): Promise<void> | undefined {
     const ticket = this.ticketOf(record)
-    if (ticket === undefined || this.line.standing(this.room, ticket).ready.has(ticket)) return undefined
+    if (ticket === undefined || this.line.position(this.available, ticket).ready.has(ticket)) return undefined
     const { promise, resolve } = Promise.withResolvers<void>()
     const end = (): void => {
       stopTimer()
@@ -131,7 +131,7 @@ export class Reservations {
     const ticket = this.ticketOf(record)
     if (ticket === undefined)
       return `${lackOf(need, this.init.machine?.total ?? NO_AMOUNT) ?? 'cores'}_missing`
-    const lack = this.line.take(ticket, this.room)
+    const lack = this.line.take(ticket, this.available)
     return lack && `${lack}_taken`
   }
 
@@ -155,7 +155,7 @@ export class Reservations {
   recordFields(running: number): Partial<NodeRecord> {
     const { machine } = this.init
     if (machine === undefined) return {}
-    const { room } = this
+    const { available } = this
     const entries = new Map<string | undefined, Amount & { readonly tasks: number }>()
     const add = (name: string | undefined, need: Amount, tasks: number): void => {
       const isListed = entries.has(name) || entries.size < LIMITS.recordedSubmittersMax
@@ -165,7 +165,7 @@ export class Reservations {
     }
     for (const { submitter, need } of this.line.held) add(shortPeer(submitter), need, Number(need.cores > 0))
     const heldCores = [...entries.values()].reduce((sum, { cores }) => sum + cores, 0)
-    for (const [ticket, need] of this.line.standing(room).heldBack)
+    for (const [ticket, need] of this.line.position(available).heldBack)
       if (!this.offers.has(ticket)) add(undefined, need, 0)
     const otherCores = machine.busyCores() - heldCores - (running - this.count)
     this.otherUse = {
@@ -200,7 +200,7 @@ export class Reservations {
   }
 
   /** The memory is measured only if a task waits for some. */
-  private get room(): Amount {
+  private get available(): Amount {
     const { total = NO_AMOUNT } = this.init.machine ?? {}
     const isAsked = this.line.tickets.some(({ need }) => need.memoryMib > 0)
     return isAsked ? { ...total, memoryMib: this.usableMib } : total
@@ -232,7 +232,7 @@ export class Reservations {
     if (claims.length === 0) resolve([])
     else {
       const stopAnswer = scheduler.after(CLAIM_POLL_MS, () =>
-        answer(this.line.standing(this.room).ready, true),
+        answer(this.line.position(this.available).ready, true),
       )
       void promise.then(stopAnswer)
       const stopExpiry = scheduler.after(3 * CLAIM_POLL_MS, () => {
@@ -257,7 +257,7 @@ export class Reservations {
   private advance(): void {
     const { tickets } = this.line
     if (tickets.length === 0) return
-    const { ready } = this.line.standing(this.room)
+    const { ready } = this.line.position(this.available)
     for (const ticket of ready) this.offers.get(ticket)?.()
     for (const { answer } of this.claimants.values()) answer(ready, false)
     if (!tickets.some(({ need }) => need.memoryMib > 0)) return

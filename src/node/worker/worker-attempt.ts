@@ -89,7 +89,7 @@ export class WorkerAttempt {
       leaseId: record.leaseId,
       ...(traceId === undefined ? {} : { traceId }),
     })
-    this.watch = new AttemptWatch(context.clock, context.standing, record)
+    this.watch = new AttemptWatch(context.clock, context.adminState, record)
     this.leases = (record.leaseId ?? record.serial) === undefined ? undefined : this.createLeases()
     // An echo must not wait for the disk, and nobody reads a terminal later.
     const isKept = this.isDetached && !this.hasTerminal
@@ -252,7 +252,7 @@ export class WorkerAttempt {
   private carryOut(effect: Exclude<WorkerEffect, { type: 'journal' }>): void {
     switch (effect.type) {
       case 'note':
-        return this.context.journal.note(this.key, () => this.encoded())
+        return this.context.journal.track(this.key, () => this.encoded())
       case 'execute':
         return this.begin()
       case 'end-execution':
@@ -388,7 +388,7 @@ export class WorkerAttempt {
 
   private forget(): void {
     const { journal, outputs } = this.context
-    journal.note(this.key, () => this.encoded())
+    journal.track(this.key, () => this.encoded())
     if (this.spool?.isUsed === true)
       outputs.remove(executionIdOf(this.task.record)).catch((thrown: unknown) => this.spoolFailed(thrown))
     this.context.forget(this)
@@ -458,7 +458,7 @@ export class WorkerAttempt {
       open: () => this.context.outputs.open(executionIdOf(this.task.record)),
       isConnected: () => this.isReachable(),
       send: this.sendOutput,
-      onTrouble: (thrown) => this.spoolFailed(thrown),
+      onProblem: (thrown) => this.spoolFailed(thrown),
     })
   }
 

@@ -17,7 +17,7 @@ import type {
   LoginPath,
   OutputReader,
 } from '../../exec/index.ts'
-import type { Standing } from '../../membership/index.ts'
+import type { AdminState } from '../../membership/index.ts'
 import type { Command, FilesProgress, OfferRecord, Outcome, OutputLogs, Pull } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { NodeConfig } from '../config/index.ts'
@@ -171,7 +171,7 @@ export interface WorkerContext {
   readonly stopBudget: StopBudget
   readonly leaseTtlMs: number
   /** How the known admin orders affect this node. */
-  readonly standing: () => Standing
+  readonly adminState: () => AdminState
   /** The running attempt with this execution, if that submitter may enter it. */
   readonly taskAround: (execution: string, submitter: PeerId) => OfferRecord | undefined
   readonly fatal: (error: CodedError) => void

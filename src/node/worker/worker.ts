@@ -15,7 +15,7 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import { isFunctionHost, type Leftover } from '../../exec/index.ts'
-import { isDrainOver, obstacleOf } from '../../membership/index.ts'
+import { blockerOf, isDrainOver } from '../../membership/index.ts'
 import {
   attemptKey,
   attemptNameIn,
@@ -34,7 +34,7 @@ import {
   type TaskMessage,
 } from '../../task/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
-import { AttemptBook } from './attempt-book.ts'
+import { AttemptTable } from './attempt-table.ts'
 import { executionIdOf } from './execution-spec.ts'
 import { FinishedOffers } from './finished-offers.ts'
 import { OfferJournal } from './offer-journal.ts'
@@ -62,7 +62,7 @@ interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget'
   readonly journal: JournalStore
   readonly scope: string
   readonly reservations: Reservations
-  readonly limitObstacles?: readonly Reason[]
+  readonly limitBlockers?: readonly Reason[]
   /** Tells with each offer whether this node takes work of other nodes at all (promise P7). */
   readonly remote: { readonly lends: boolean }
   /** This node is frozen, and the submitter is too old to know what that means. */
@@ -76,7 +76,7 @@ export class Worker {
   private readonly init: WorkerInit
   private readonly journal: OfferJournal
   private readonly context: AttemptContext
-  readonly book = new AttemptBook()
+  readonly attemptTable = new AttemptTable()
   private readonly finished: FinishedOffers
   /** Offers that wait for the GPU driver or for cores, each with the messages that came after it. */
   private readonly deferred = new Map<
@@ -100,30 +100,30 @@ export class Worker {
       journal: this.journal,
       files: () => this.filesAfterInnerCommands(),
       ended: (attempt) => {
-        this.book.hasEnded(attempt)
-        for (const one of this.book.inside(attempt)) void one.stop('task-ended')
+        this.attemptTable.hasEnded(attempt)
+        for (const one of this.attemptTable.inside(attempt)) void one.stop('task-ended')
         this.giveBack(attempt.task.record)
       },
       forget: (attempt) => this.forget(attempt),
       taskAround: (execution, asker) => {
-        const around = this.book.running(execution, asker, init.isAdmin?.(asker) === true)
+        const around = this.attemptTable.running(execution, asker, init.isAdmin?.(asker) === true)
         return around === undefined || this.closed.has(around) ? undefined : around.task.record
       },
     }
     init.link.onMessage((from, message) => this.receive(from, message))
     init.transport.onPeer(({ type, peer }) => {
-      if (type === 'connected') for (const attempt of this.book.of(peer)) attempt.submitterBack()
+      if (type === 'connected') for (const attempt of this.attemptTable.of(peer)) attempt.submitterBack()
     })
   }
 
   /** Attempts under way, including those about to start. A node is drained when there are none. */
   get running(): number {
-    return this.book.live.size
+    return this.attemptTable.live.size
   }
 
   /** Submitters with unacknowledged attempts here. The state of the connection to them matters. */
   submitters(): Iterable<PeerId> {
-    return this.book.submitters()
+    return this.attemptTable.submitters()
   }
 
   /**
@@ -164,35 +164,37 @@ export class Worker {
 
   /** The lease was taken back: work under it has to end now. */
   leaseRevoked(leaseId: LeaseId): void {
-    this.book.underLease(leaseId)?.leaseRevoked()
+    this.attemptTable.underLease(leaseId)?.leaseRevoked()
   }
 
   /** This node does not run tasks of other nodes any more. Their terminals end, and other tasks may finish. */
   lendingEnded(): void {
-    for (const attempt of this.book.live)
+    for (const attempt of this.attemptTable.live)
       if (attempt.hasTerminal && attempt.task.submitter !== this.init.transport.self)
         void attempt.stop('not-lent')
   }
 
   /** Adds a line to the output of each command that has run for so long, and has had no warning yet. */
   warnOnce(line: string, afterMs: number): void {
-    for (const attempt of this.book.live) attempt.warnOnce(line, afterMs)
+    for (const attempt of this.attemptTable.live) attempt.warnOnce(line, afterMs)
   }
 
   endTasksOfOthers(): void {
-    for (const attempt of this.book.live)
+    for (const attempt of this.attemptTable.live)
       if (attempt.task.submitter !== this.init.transport.self) void attempt.stop('switched-off')
   }
 
   /** The machine was expelled: its tasks end here, and results that wait for it are deleted. */
   submitterExpelled(peer: PeerId): void {
-    for (const attempt of this.book.of(peer))
+    for (const attempt of this.attemptTable.of(peer))
       void (attempt.ended ? attempt.handle({ type: 'acknowledged' }) : attempt.stop('given-up'))
   }
 
   /** The attempts that admins may ask this node about: they run, or their results wait for the submitter. */
   shared(): readonly WorkerAttempt[] {
-    return [...this.book.ended, ...this.book.live].filter(({ task }) => task.record.shared !== undefined)
+    return [...this.attemptTable.ended, ...this.attemptTable.live].filter(
+      ({ task }) => task.record.shared !== undefined,
+    )
   }
 
   /** The newest of them for this task. */
@@ -208,12 +210,14 @@ export class Worker {
 
   /** The ids of the submitter's tasks that have an attempt under way here. */
   runningFor(submitter: PeerId): readonly number[] {
-    return [...this.book.live].flatMap(({ task }) => (task.submitter === submitter ? task.record.taskId : []))
+    return [...this.attemptTable.live].flatMap(({ task }) =>
+      task.submitter === submitter ? task.record.taskId : [],
+    )
   }
 
   /** The owner of this machine wants to use a device that this execution has. */
   yieldDevices(execution: ExecutionId): void {
-    for (const attempt of this.book.live)
+    for (const attempt of this.attemptTable.live)
       if (executionIdOf(attempt.task.record) === execution) void attempt.stop('gpu-yielded')
   }
 
@@ -221,7 +225,7 @@ export class Worker {
   async stop(): Promise<void> {
     this.stage = 'stopping'
     this.init.reservations.stop()
-    await Promise.all([...this.book.live].map((attempt) => attempt.shutDown()))
+    await Promise.all([...this.attemptTable.live].map((attempt) => attempt.shutDown()))
     this.stage = 'stopped'
     this.cancelTick?.()
     this.cancelTick = undefined
@@ -232,10 +236,10 @@ export class Worker {
   private filesAfterInnerCommands(): TaskFiles {
     const files = this.init.files()
     const endInner = async ({ submitter, ...name }: OfferRecord): Promise<void> => {
-      const attempt = this.book.get(attemptKey(name.idempotencyKey, name))
+      const attempt = this.attemptTable.get(attemptKey(name.idempotencyKey, name))
       if (attempt === undefined || this.init.isAdmin?.(submitter) !== false) return
       this.closed.add(attempt)
-      await Promise.all(this.book.inside(attempt).map((inner) => inner.shutDown('task-ended')))
+      await Promise.all(this.attemptTable.inside(attempt).map((inner) => inner.shutDown('task-ended')))
     }
     return {
       bring: (...all) => files.bring(...all),
@@ -258,7 +262,7 @@ export class Worker {
 
   private watch(attempt: WorkerAttempt): void {
     if (!attempt.isTimed) return
-    this.book.timed.add(attempt)
+    this.attemptTable.timed.add(attempt)
     this.keepTime()
   }
 
@@ -272,9 +276,9 @@ export class Worker {
   private tick(): void {
     const { clock } = this.init
     const now = clock.now()
-    const standing = this.init.standing()
-    const isBarred = standing.isQuarantined || standing.isRetired || isDrainOver(standing, clock.wall())
-    const { timed } = this.book
+    const adminState = this.init.adminState()
+    const isBarred = adminState.isQuarantined || adminState.isRetired || isDrainOver(adminState, clock.wall())
+    const { timed } = this.attemptTable
     for (const attempt of timed) {
       if (!attempt.isTimed) timed.delete(attempt)
       else if (isBarred || attempt.dueAt <= now) attempt.tick(now)
@@ -341,7 +345,7 @@ export class Worker {
     if (refusal !== undefined) return this.refuse(from, envelope, refusal)
     const record = waited ?? this.recordOf(from, envelope)
     if (record === undefined) return this.refuse(from, envelope, 'cannot_start')
-    const { functions, devices, reservations, limitObstacles } = this.init
+    const { functions, devices, reservations, limitBlockers } = this.init
     const call = record.work && functionOf(record.work)
     if (call !== undefined && !functions.names.includes(call.name))
       return this.refuse(from, envelope, 'function_not_registered')
@@ -353,7 +357,7 @@ export class Worker {
     const waits = mayWait ? [reservations.wait(record), devices.renewFor?.(record)] : []
     if (waits.some((one) => one !== undefined)) return void this.defer(envelope, record, Promise.all(waits))
     const lack =
-      limitObjections(record.resources, limitObstacles)[0] ??
+      limitObjections(record.resources, limitBlockers)[0] ??
       (this.isFullFor(record) ? 'worker_full' : (reservations.take(record) ?? devices.take(record)))
     if (lack === undefined) return void this.adopt(record).handle({ type: 'offered' })
     reservations.giveBack(executionIdOf(record))
@@ -408,7 +412,7 @@ export class Worker {
     this.init.events.offerRefused({ submitter: from, taskId, leaseId }, reason)
     this.sayRefused(from, envelope, reason)
     // The submitter returns the lease, so nothing may start under it, even if it is offered again.
-    if (isOfOneLife(envelope))
+    if (isOfOneGeneration(envelope))
       this.finished.add(keyOf(envelope), { at: this.init.clock.wall(), mayBeLeft: false })
   }
 
@@ -427,14 +431,14 @@ export class Worker {
     if (envelope.populi_scope_id !== this.init.scope) return 'wrong_scope'
     // A submitter that makes this offer may be too old to know the exact reason.
     if (this.init.config.runsNoCommands) return remote ? 'worker_refuses_remote' : 'worker_runs_no_commands'
-    const obstacle = obstacleOf(this.init.standing())
-    if (obstacle !== undefined) return obstacle
+    const blocker = blockerOf(this.init.adminState())
+    if (blocker !== undefined) return blocker
     if (remote && (!this.init.remote.lends || this.init.ignoresFreeze?.(from))) return 'worker_refuses_remote'
     if (remote && !this.isLeasedEnough(envelope)) return 'lease_unavailable'
-    if (isOfOneLife(envelope) && this.isOfThePast(envelope)) return 'lease_expired'
+    if (isOfOneGeneration(envelope) && this.isOfThePast(envelope)) return 'lease_expired'
     // There is one attempt per lease, whatever another message says.
-    if (this.book.get(keyOf(envelope)) !== undefined) return 'lease_expired'
-    if (leaseId !== undefined && this.book.underLease(leaseId) !== undefined) return 'lease_expired'
+    if (this.attemptTable.get(keyOf(envelope)) !== undefined) return 'lease_expired'
+    if (leaseId !== undefined && this.attemptTable.underLease(leaseId) !== undefined) return 'lease_expired'
     // The id of an execution leads to its folder and its GPUs, and without a lease its submitter chooses all of it.
     if (remote && leaseId === undefined && this.isExecutionTaken(from, envelope)) return 'attempt_running'
     // No lease keeps a submitter whose journal was restored from offering a bound task a second time.
@@ -445,7 +449,7 @@ export class Worker {
 
   private isExecutionTaken(from: PeerId, envelope: Envelope): boolean {
     const id = executionIdOf({ taskId: envelope.task_id, ...attemptNameIn(envelope) })
-    return [...this.book.live].some(
+    return [...this.attemptTable.live].some(
       ({ task }) => task.submitter !== from && executionIdOf(task.record) === id,
     )
   }
@@ -481,8 +485,8 @@ export class Worker {
     // The submitter of a revoked attempt waits for an answer.
     if (givenUp === 'given-up' || this.stage !== 'running') return
     const { exec_lease_id: leaseId } = cancel
-    const isTaken = this.book.get(keyOf(cancel)) !== undefined
-    if (isTaken || (leaseId !== undefined && this.book.underLease(leaseId) !== undefined)) return
+    const isTaken = this.attemptTable.get(keyOf(cancel)) !== undefined
+    if (isTaken || (leaseId !== undefined && this.attemptTable.underLease(leaseId) !== undefined)) return
     const finished = this.finished.get(keyOf(cancel))
     if (finished !== undefined) return this.sayFinished(from, cancel, finished)
     if (this.mayBeLeft(cancel)) return
@@ -493,14 +497,14 @@ export class Worker {
     this.freeSpace()
     const task = new OfferedTask(record, () => ++this.lastEndNumber)
     const attempt = new WorkerAttempt(this.context, task, hasSpool)
-    this.book.add(attempt)
+    this.attemptTable.add(attempt)
     this.keepTime()
     return attempt
   }
 
   /** Only the submitter of an attempt may control it. */
   private attemptOf(from: PeerId, message: TaskMessage): WorkerAttempt | undefined {
-    const attempt = this.book.get(keyOf(message))
+    const attempt = this.attemptTable.get(keyOf(message))
     return attempt?.task.submitter === from ? attempt : undefined
   }
 
@@ -514,21 +518,21 @@ export class Worker {
    * refused, and runs it elsewhere.
    */
   private freeSpace(): void {
-    const [oldest] = this.book.ended
-    if (oldest === undefined || this.book.ended.size < LIMITS.endedOffersKeptMax) return
+    const [oldest] = this.attemptTable.ended
+    if (oldest === undefined || this.attemptTable.ended.size < LIMITS.endedOffersKeptMax) return
     const { record } = oldest.task
     this.init.logger.warn({ task: record.taskId }, 'a result that no submitter fetched was deleted')
     this.init.events.resultGivenUp(record)
-    this.book.remove(oldest)
+    this.attemptTable.remove(oldest)
     void oldest.handle({ type: 'acknowledged' })
   }
 
   private forget(attempt: WorkerAttempt): void {
-    this.book.remove(attempt)
+    this.attemptTable.remove(attempt)
     this.giveBack(attempt.task.record)
     const mayBeLeft = attempt.task.record.mayBeLeft === true
     this.finished.add(attempt.key, { at: this.init.clock.wall(), mayBeLeft })
-    // The end was noted in the journal and waits for a write.
+    // The end was recorded in the journal and waits for a write.
     this.keepTime()
   }
 }
@@ -545,7 +549,7 @@ function isLeft(record: OfferRecord, unquiet: readonly Leftover[]): boolean {
 }
 
 /** Whether only the run of this node whose clock the offer names may start it. */
-const isOfOneLife = ({ exec_lease_id: leaseId, attempt_serial: serial }: Envelope): boolean =>
+const isOfOneGeneration = ({ exec_lease_id: leaseId, attempt_serial: serial }: Envelope): boolean =>
   (leaseId ?? serial) !== undefined
 
 function keyOf(message: TaskMessage): string {

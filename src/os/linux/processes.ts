@@ -3,7 +3,7 @@
  * group, since when, and with which environment. The answers come from `/proc`, so this works on Linux only.
  *
  * A node on macOS runs no commands (ADR 0088), and `assertSupportedSystem` refuses all other
- * systems: without proof of quiet a lease cannot be given back, and two nodes could execute the same task.
+ * systems: without proof of termination a lease cannot be given back, and two nodes could execute the same task.
  *
  * The calls are synchronous. Reading `/proc` never waits for a disk, and a list of all processes has to be as close to
  * one instant as possible. It costs about 5 µs per process.
@@ -240,7 +240,7 @@ function isPid(name: string): boolean {
 
 /**
  * Returns `undefined` when the process has ended or belongs to another user. Any other failure (for example, no file
- * descriptor left) is thrown: treating it as an absent process would give a false proof of quiet.
+ * descriptor left) is thrown: treating it as an absent process would give a false proof of termination.
  */
 export function orUndefined<Text>(read: () => Text): Text | undefined {
   try {

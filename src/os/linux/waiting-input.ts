@@ -1,19 +1,19 @@
 /**
- * Standard input that is looked at before it is taken. What a command elsewhere does not read must still be there afterwards: a loop such as
+ * Standard input that is peeked at before it is taken. What a command elsewhere does not read must still be there afterwards: a loop such as
  * `while read -r host; do populi run --on "$host" -- uptime; done < hosts` would otherwise lose its list to the first command.
  */
 import { closeSync, fstatSync, readFileSync, readSync } from 'node:fs'
 
 export interface WaitingInput {
   /** Up to `max` bytes that stay where they are; empty at the end of the input; `undefined` when there is nothing yet. */
-  look(max: number): Uint8Array | undefined
+  peek(max: number): Uint8Array | undefined
   /** Whether nothing can follow these bytes, which were all that `look` found. */
   isAll(bytes: number): boolean
   /** Removes bytes that `look` has returned. */
   take(bytes: number): void
 }
 
-/** `undefined` for a kind of input that nobody can look at without taking it, and on macOS, which has neither `tee` nor `/proc`. */
+/** `undefined` for a kind of input that nobody can peek at without taking it, and on macOS, which has neither `tee` nor `/proc`. */
 export async function openWaitingInput(descriptor: number): Promise<WaitingInput | undefined> {
   if (process.platform !== 'linux') return undefined
   const stat = fstatSync(descriptor)
@@ -36,7 +36,7 @@ function waitingFile(descriptor: number): WaitingInput {
   const position = (): number =>
     Number(/^pos:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${descriptor}`, 'latin1'))?.[1] ?? 0)
   return {
-    look: (max) => {
+    peek: (max) => {
       const buffer = Buffer.alloc(max)
       return buffer.subarray(0, readSync(descriptor, buffer, 0, max, position()))
     },
@@ -90,7 +90,7 @@ async function waitingPipe(descriptor: number, isSocket: boolean): Promise<Waiti
     return count
   }
   return {
-    look: (max) => {
+    peek: (max) => {
       const buffer = Buffer.alloc(max)
       const count = peek(buffer)
       return count < 0 ? undefined : buffer.subarray(0, count)

@@ -12,7 +12,7 @@ const HUNG_MS = 180_000
 const positive = z.number().positive()
 const machine = z.looseObject({ cores: positive, fsyncP50Ms: positive })
 const latency = z.looseObject({ samples: positive, startP50Ms: positive, p50Ms: positive, p99Ms: positive })
-const figures = z.looseObject({ alone: latency, together: latency })
+const statistics = z.looseObject({ alone: latency, together: latency })
 
 const leases = z.strictObject({
   bench: z.literal('leases'),
@@ -35,10 +35,10 @@ const tasks = z.strictObject({
     clients: z.literal(4),
     p50OverheadMs: z.number(),
     noopTasksPerSecond: positive,
-    commands: figures,
-    functions: figures,
+    commands: statistics,
+    functions: statistics,
   }),
-  peer: z.strictObject({ name: z.literal('http'), commands: figures }),
+  peer: z.strictObject({ name: z.literal('http'), commands: statistics }),
   ratio: z.strictObject({ p50Ms: positive, tasksPerSecond: positive }),
   machine,
 })
@@ -63,16 +63,16 @@ const cancel = z.strictObject({
   machine,
 })
 
-const startFigures = { readyMs: positive, cpuMs: positive, rssMiB: positive }
+const startStatistics = { readyMs: positive, cpuMs: positive, rssMiB: positive }
 const start = z.strictObject({
   bench: z.literal('start'),
-  ours: z.strictObject({ rounds: z.literal(1), ...startFigures }),
-  peer: z.strictObject({ name: z.literal('release'), version: z.string(), ...startFigures }),
-  ratio: z.strictObject(startFigures),
+  ours: z.strictObject({ rounds: z.literal(1), ...startStatistics }),
+  peer: z.strictObject({ name: z.literal('release'), version: z.string(), ...startStatistics }),
+  ratio: z.strictObject(startStatistics),
   machine,
 })
 
-const shellFigures = {
+const shellStatistics = {
   echoP50Ms: positive,
   echoP95Ms: positive,
   runMs: positive,
@@ -82,7 +82,7 @@ const shellFigures = {
 }
 const shell = z.strictObject({
   bench: z.literal('shell'),
-  ours: z.strictObject(shellFigures),
+  ours: z.strictObject(shellStatistics),
   peer: z.null(),
   ratio: z.null(),
   machine,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { detectRatio, figuresOf } from '../../../bootstrap/bench/detect.ts'
+import { detectRatio, statisticsOf } from '../../../bootstrap/bench/detect.ts'
 import { aliveIn, failedIn } from '../../../bootstrap/bench/serf-cluster.ts'
 
 const noticed = (...ms: readonly number[]) => new Map(ms.map((at, observer) => [observer, at]))
@@ -7,7 +7,7 @@ const noticed = (...ms: readonly number[]) => new Map(ms.map((at, observer) => [
 test('each round counts its first and its last observer, and the figures are the medians of the rounds', () => {
   const kills = [noticed(300, 100, 200), noticed(500, 400, 900), noticed(50, 60, 70)]
   const stops = [noticed(4000, 3000, 5000)]
-  expect(figuresOf(kills, stops)).toEqual({
+  expect(statisticsOf(kills, stops)).toEqual({
     killFirstMs: 100,
     killAllMs: 300,
     stopFirstMs: 3000,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { figuresOf, type UsageSample } from '../../../bootstrap/bench/idle.ts'
+import { statisticsOf, type UsageSample } from '../../../bootstrap/bench/idle.ts'
 
 const MINUTE_MS = 60_000
 
@@ -15,8 +15,8 @@ const samples = (cpuMsPerMinute: number, grownMiBPerMinute: number): readonly Us
   }))
 
 test('rates are taken from the first sample to the last, memory is the median, and growth is per hour', () => {
-  const figures = figuresOf([samples(600, 0), samples(1200, 0.5), samples(600, -1)])
-  expect(figures).toEqual({
+  const statistics = statisticsOf([samples(600, 0), samples(1200, 0.5), samples(600, -1)])
+  expect(statistics).toEqual({
     cpuPercent: { median: 1, max: 2 },
     rssMiB: { median: 100, max: 102.5 },
     pssMiB: { median: 80, max: 80 },
@@ -31,9 +31,9 @@ test('memory that a node takes in the first third of the time does not count as 
     ...sample,
     rssMiB: Math.min(100 + minute, 103),
   }))
-  expect(figuresOf([settling]).growthMiBPerHour.max).toBe(0)
+  expect(statisticsOf([settling]).growthMiBPerHour.max).toBe(0)
 })
 
 test('one sample is not enough for a measurement', () => {
-  expect(() => figuresOf([samples(600, 0).slice(0, 1)])).toThrow(/two samples/)
+  expect(() => statisticsOf([samples(600, 0).slice(0, 1)])).toThrow(/two samples/)
 })

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { figuresOf as cancelFiguresOf, GRACE_MS } from '../../../bootstrap/bench/cancel.ts'
+import { statisticsOf as cancelStatisticsOf, GRACE_MS } from '../../../bootstrap/bench/cancel.ts'
 import { openHttpTaskService } from '../../../bootstrap/bench/http-task-service.ts'
 import { startSpawnServer } from '../../../bootstrap/bench/spawn-server.ts'
 import { memoryOf } from '../../../bootstrap/bench/stream.ts'
 import { measureTasks, tasksOf } from '../../../bootstrap/bench/task-load.ts'
 import type { Work } from '../../../bootstrap/bench/task-service.ts'
-import { figuresOf } from '../../../bootstrap/bench/tasks.ts'
+import { statisticsOf } from '../../../bootstrap/bench/tasks.ts'
 
 const finished = (...ms: readonly number[]) => ms.map((at) => ({ startedMs: at / 2, endedMs: at }))
 const cancelled = (...ms: readonly number[]) => ms.map((at) => ({ goneMs: at - 1, acknowledgedMs: at }))
@@ -25,13 +25,13 @@ test('a round counts the tasks that ended in its time, with percentiles of their
 
 test('rounds: the median of each figure, the sum of the samples, the highest maximum', () => {
   const rounds = [finished(1, 1), finished(9, 9), finished(3, 3)].map((round) => tasksOf(round, 1000))
-  expect(figuresOf(rounds)).toMatchObject({ rounds: 3, samples: 6, p50Ms: 3, tasksPerSecond: 2, maxMs: 9 })
+  expect(statisticsOf(rounds)).toMatchObject({ rounds: 3, samples: 6, p50Ms: 3, tasksPerSecond: 2, maxMs: 9 })
 })
 
 test('cancels: percentiles are taken over all rounds together', () => {
   const rounds = [cancelled(1, 2), cancelled(3, 4), cancelled(100, 5)]
   const stubborn = cancelled(GRACE_MS + 10, GRACE_MS + 30)
-  expect(cancelFiguresOf(rounds, stubborn)).toEqual({
+  expect(cancelStatisticsOf(rounds, stubborn)).toEqual({
     rounds: 3,
     samples: 6,
     p50Ms: 3,

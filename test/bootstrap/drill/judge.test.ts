@@ -1,32 +1,33 @@
 import { describe, expect, test } from 'vitest'
-import { isWhole, lifeOf, overlaps } from '../../../bootstrap/drill/task-life.ts'
+import { generationOf, isWhole, overlaps } from '../../../bootstrap/drill/task-lifecycle.ts'
 
-const life = (name: string, ...lines: string[]) => lifeOf(name, lines.map((line) => `${line}\n`).join(''))
+const lifecycle = (name: string, ...lines: string[]) =>
+  generationOf(name, lines.map((line) => `${line}\n`).join(''))
 
 describe('the log of an execution', () => {
   test('reaches from its start to its last line', () => {
-    expect(life('7.100', 'start 1.00', 'beat 1.02', 'end 1.04')).toEqual([
+    expect(lifecycle('7.100', 'start 1.00', 'beat 1.02', 'end 1.04')).toEqual([
       { token: 7, pid: 100, startMs: 1000, lastMs: 1040, isOver: true },
     ])
   })
 
   test('a line that KILL cut short does not count', () => {
-    expect(lifeOf('0.100', 'start 1.00\nbeat 1.02\nbe')).toEqual([
+    expect(generationOf('0.100', 'start 1.00\nbeat 1.02\nbe')).toEqual([
       { token: 0, pid: 100, startMs: 1000, lastMs: 1020, isOver: false },
     ])
   })
 })
 
 describe('two executions of one task', () => {
-  const first = life('7.100', 'start 1.00', 'beat 1.50')
+  const first = lifecycle('7.100', 'start 1.00', 'beat 1.50')
 
   test('one after the other do not overlap', () => {
-    expect(overlaps([...first, ...life('9.200', 'start 1.50', 'end 1.60')])).toEqual([])
+    expect(overlaps([...first, ...lifecycle('9.200', 'start 1.50', 'end 1.60')])).toEqual([])
   })
 
   test('that live at the same time do, whichever began first', () => {
-    expect(overlaps([...first, ...life('9.200', 'start 1.49', 'end 1.60')])).toHaveLength(1)
-    expect(overlaps([...first, ...life('9.200', 'start 1.10', 'end 1.20')])).toHaveLength(1)
+    expect(overlaps([...first, ...lifecycle('9.200', 'start 1.49', 'end 1.60')])).toHaveLength(1)
+    expect(overlaps([...first, ...lifecycle('9.200', 'start 1.10', 'end 1.20')])).toHaveLength(1)
   })
 })
 

@@ -16,7 +16,7 @@ beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'populi-test-'))
   project = new Project(join(root, 'thesis'), 7)
   author = run()
-  // As the results come home: beside a file of the user that did not go along.
+  // As the results are downloaded: beside a file of the user that was not uploaded.
   writeFileSync(join(project.folder, 'runs/own'), 'mine\n')
   writeFileSync(join(project.folder, 'runs/own.from-attic-98'), `${author}\n`)
 })

@@ -17,7 +17,7 @@ export class FakeService implements ServiceManager {
     this.view = view === undefined ? undefined : { ...RUNNING, ...view }
   }
 
-  obstacle(): CodedError | undefined {
+  blocker(): CodedError | undefined {
     return this.refusal
   }
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
-import { dataDirOfPlist, jobOf, plistText } from '../../../src/cli/service/launch-daemon.ts'
+import { dataDirOfPlist, parseJob, plistText } from '../../../src/cli/service/launch-daemon.ts'
 import { type LaunchdHost, LaunchdService } from '../../../src/cli/service/launchd.ts'
 import { STATUS } from '../../node/control/fake-control.ts'
 
@@ -129,7 +129,7 @@ test('nothing is installed without the password, under sudo, or beside another n
 
 test('a killed node counts as failed', () => {
   const killed = printed('runs = 2', 'last exit code = 0', 'last terminating signal = Killed: 9')
-  expect(jobOf(killed)).toEqual({ pid: undefined, runs: 2, failure: 'a signal ended it (Killed: 9)' })
+  expect(parseJob(killed)).toEqual({ pid: undefined, runs: 2, failure: 'a signal ended it (Killed: 9)' })
 })
 
 const hasPython = spawnSync('python3', ['--version']).status === 0

@@ -142,14 +142,14 @@ test('nothing is written for a folder without a mesh, with a node in a terminal,
 
 test('no service without systemd or under sudo; root itself gets a system unit', async () => {
   const { service } = await machine({ bootedPath: '/absent' })
-  expect(service.obstacle()).toMatchObject({ code: 'service.impossible' })
+  expect(service.blocker()).toMatchObject({ code: 'service.impossible' })
   await expect(service.install('/d')).rejects.toMatchObject({ hint: expect.stringContaining('up --detach') })
   const sudo = await machine({ uid: 0, env: { SUDO_USER: 'ada' } })
-  expect(sudo.service.obstacle()).toMatchObject({
+  expect(sudo.service.blocker()).toMatchObject({
     message: 'under sudo, the service would belong to root and not to ada',
   })
   const root = await machine({ uid: 0 })
-  expect(root.service.obstacle()).toBeUndefined()
+  expect(root.service.blocker()).toBeUndefined()
   expect(await root.service.install('/d')).toMatchObject({ startsAtBoot: true, log: 'journalctl -u populi' })
   expect(root.calls).not.toContain('loginctl enable-linger 1000')
 })

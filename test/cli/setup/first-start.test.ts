@@ -188,18 +188,18 @@ test('under sudo, nothing is made', async () => {
 /** What became of the former data of a machine. */
 function kept() {
   const calls: string[] = []
-  const setAside: CliDeps['setAside'] = async (dataDir) => {
+  const archiveDataDir: CliDeps['archiveDataDir'] = async (dataDir) => {
     calls.push(`set aside ${dataDir}`)
     return { path: `${dataDir}.old`, putBack: () => calls.push('put back') > 0 }
   }
-  return { calls, setAside }
+  return { calls, archiveDataDir }
 }
 
 test('two machines have founded a mesh: the one that is alone in its mesh leaves it and joins the other', async () => {
   const { made, service, control, terminal, deps } = machine()
-  const { calls, setAside } = kept()
+  const { calls, archiveDataDir } = kept()
   const machineAtRest: CliDeps['machineAtRest'] = async () => ({ nodeId: 'laptop', others: [] })
-  const setup = { ...terminal, deps: { ...deps, setAside, machineAtRest } }
+  const setup = { ...terminal, deps: { ...deps, archiveDataDir, machineAtRest } }
   control.nodes = async () => {
     throw new CodedError('node.not_running', { path: '/d' })
   }
@@ -216,8 +216,8 @@ test('two machines have founded a mesh: the one that is alone in its mesh leaves
 
 test('a machine with others in its mesh is not asked to leave it', async () => {
   const { deps, terminal } = machine([new CodedError('store.exists', { path: '/d', node: 'a', scope: 's' })])
-  const { calls, setAside } = kept()
-  const setup = { ...terminal, deps: { ...deps, setAside } }
+  const { calls, archiveDataDir } = kept()
+  const setup = { ...terminal, deps: { ...deps, archiveDataDir } }
   const { code, err } = await upFor(setup, [], ['--join', 'tiger maple canoe'])
   expect([code, calls]).toEqual([4, []])
   expect(err).toContain('`populi up --new-key --data-dir /d`')
@@ -225,10 +225,10 @@ test('a machine with others in its mesh is not asked to leave it', async () => {
 
 test('--new-key: a copied machine is set up as a new one, and a failure changes nothing', async () => {
   const { made, service, deps } = machine([new CodedError('enrol.invite_expired')])
-  const { calls, setAside } = kept()
+  const { calls, archiveDataDir } = kept()
   service.view = { ...RUNNING, state: 'restarting', dataDir: '/d' }
   const call = () =>
-    cli([...UP, '--new-key', '--join', '-'], { deps: { ...deps, setAside }, stdin: [`${invite}\n`] })
+    cli([...UP, '--new-key', '--join', '-'], { deps: { ...deps, archiveDataDir }, stdin: [`${invite}\n`] })
   const failed = await call()
   expect(failed.code).toBe(4)
   expect(failed.err).toContain('This machine is as it was before.\n')

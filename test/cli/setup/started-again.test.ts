@@ -17,7 +17,7 @@ import {
   readMembership,
   SigningKey,
 } from '../../../src/node/identity/index.ts'
-import { initNode, keepSettings, setAside } from '../../../src/node/index.ts'
+import { archiveDataDir, initNode, keepSettings } from '../../../src/node/index.ts'
 import { FakeControl } from '../../node/control/fake-control.ts'
 import { FakeService, RUNNING } from '../service/fake-service.ts'
 import { cli, type Ended, FakeNode, type Setup } from '../support.ts'
@@ -48,7 +48,7 @@ function populi(words: readonly string[], setup: Setup = {}): Promise<Ended> {
   const deps: Partial<CliDeps> = {
     ...{ start, service, readMembership, checkOwnInvite },
     keepSettings: async (path, settings) => keepSettings(path, settings, FEATURES),
-    setAside: async (path) => setAside(path),
+    archiveDataDir: async (path) => archiveDataDir(path),
     ...setup.deps,
   }
   return cli([...words, '--data-dir', dataDir], {
@@ -244,10 +244,10 @@ test('a data directory that cannot be renamed, as a volume, keeps its former dat
   // The name is too long for the suffix `.old`.
   const volume = join(folder, 'v'.repeat(255))
   await initNode({ dataDir: volume, nodeId: 'box' }, FEATURES)
-  const aside = setAside(volume)
-  expect(aside?.path).toBe(join(volume, 'populi.old'))
+  const moved = archiveDataDir(volume)
+  expect(moved?.path).toBe(join(volume, 'populi.old'))
   expect(existsSync(join(volume, 'identity.key'))).toBe(false)
   writeFileSync(join(volume, 'identity.key'), 'of a failed attempt')
-  expect(aside?.putBack()).toBe(true)
+  expect(moved?.putBack()).toBe(true)
   expect(await readMembership(volume)).toMatchObject({ nodeId: 'box' })
 })

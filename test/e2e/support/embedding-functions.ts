@@ -16,35 +16,35 @@ export const SETTINGS = {
  * lines of all nodes.
  */
 export function functionsOf(name: string, journal: string): Readonly<Record<string, FunctionHandler | URL>> {
-  const note = (what: string): void => appendFileSync(journal, `${Date.now()} ${name} ${what}\n`)
+  const notice = (what: string): void => appendFileSync(journal, `${Date.now()} ${name} ${what}\n`)
   return {
     shout: new URL('./embedding-module.ts', import.meta.url),
     greet: (input: { readonly who: string }, { fencingToken, traceparent }) => {
-      note('greet')
+      notice('greet')
       return { text: `hello ${input.who}`, from: name, fencingToken, traceparent }
     },
     fail: () => {
       throw new RangeError('it cannot be done')
     },
     // On other nodes they never end, and ignore their signal.
-    stubborn: () => (name === 'home' ? answer(note) : forever(note)),
-    blocking: () => (name === 'home' ? answer(note) : block(note)),
+    stubborn: () => (name === 'home' ? answer(notice) : forever(notice)),
+    blocking: () => (name === 'home' ? answer(notice) : block(notice)),
   }
 }
 
-function answer(note: (what: string) => void): string {
-  note('answer')
+function answer(notice: (what: string) => void): string {
+  notice('answer')
   return 'from home'
 }
 
-function forever(note: (what: string) => void): Promise<never> {
-  note('forever')
+function forever(notice: (what: string) => void): Promise<never> {
+  notice('forever')
   return new Promise(() => undefined)
 }
 
-function block(note: (what: string) => void): never {
+function block(notice: (what: string) => void): never {
   for (;;) {
-    note('still')
+    notice('still')
     const until = performance.now() + 20
     while (performance.now() < until);
   }

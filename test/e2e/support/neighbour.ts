@@ -20,7 +20,7 @@ const words = new ShownInvite({
   clock,
   scheduler: new SystemScheduler(),
   urls: () => facade.urls(),
-  standing: () => ({ expiresUnixMs: unixMs(clock.wall() + 900_000), usedBy: undefined }),
+  inviteState: () => ({ expiresUnixMs: unixMs(clock.wall() + 900_000), usedBy: undefined }),
   answerSearches,
   logger,
 })

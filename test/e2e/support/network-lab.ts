@@ -27,7 +27,7 @@ const OUTER: Readonly<Record<MachineName, string>> = {
 export const overlayAddress = (name: MachineName): string => `10.8.0.${MACHINES.indexOf(name) + 1}`
 
 /** Says why this machine cannot run the lab. */
-export function obstacle(): string | undefined {
+export function blocker(): string | undefined {
   if (process.getuid?.() !== 0) return 'only root can make networks'
   try {
     for (const program of PROGRAMS) execFileSync('which', [program], { stdio: 'ignore' })

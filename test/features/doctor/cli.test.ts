@@ -465,13 +465,13 @@ describe('no node answers here', () => {
 
   test('because of its service, a taken port, missing rights, or only because nobody has started it', async () => {
     const control = broken('node.not_running')
-    const obstacle = vi.spyOn(atRest, 'obstacleAtRest').mockResolvedValue(undefined)
-    onTestFinished(() => obstacle.mockRestore())
+    const blocker = vi.spyOn(atRest, 'blockerAtRest').mockResolvedValue(undefined)
+    onTestFinished(() => blocker.mockRestore())
     expect(await codeOf({ control, deps: { service: service() } })).toEqual(['node.not_running'])
     const failed = new FakeService({ dataDir: '/data', failure: 'the disk is broken' })
     expect(await codeOf({ control, deps: { service: failed } })).toEqual(['service.not_started'])
     const taken = new CodedError('net.port_in_use', { address: 'x', flag: 'y' })
-    obstacle.mockResolvedValue(taken)
+    blocker.mockResolvedValue(taken)
     expect(await codeOf({ control })).toEqual(['net.port_in_use'])
     expect(await codeOf({ control: broken('control.socket_unusable') })).toEqual(['control.socket_unusable'])
   })

@@ -52,11 +52,11 @@ export class Fleet {
   }
 
   private compose(name: string): void {
-    const { node, book, peer, time, meta, transport, schedules } = this.mesh.get(name)
+    const { node, registry, peer, time, meta, transport, schedules } = this.mesh.get(name)
     const context = {
       schedules: () => schedules.service,
       node,
-      book,
+      registry,
       clock: time,
       self: { peer, nodeId: nodeId(name) },
     }

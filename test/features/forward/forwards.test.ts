@@ -111,8 +111,8 @@ it('2 machines: the forward says once that nothing listens, and works when the p
   expect(await ask(forward.port, 'back')).toBe('back')
   await scene.endProgram()
   expect(await failure(await scene.connect(forward.port))).toBe('ECONNRESET')
-  const trouble = { type: 'trouble', reason: 'nothing_listens', node: 'attic', port }
-  expect(forward.notices.slice(1)).toEqual([trouble, trouble])
+  const problem = { type: 'trouble', reason: 'nothing_listens', node: 'attic', port }
+  expect(forward.notices.slice(1)).toEqual([problem, problem])
 })
 
 it('2 machines: the end of the link resets connections, and new ones work when it is back', async () => {
@@ -140,13 +140,13 @@ const retired = { isQuarantined: false, isRetired: true, maintenance: undefined 
 it.each([
   ['attic stops lending', 'forward.not_lent', () => (scene.attic.remote.lends = false)],
   ['the old switch is off here', 'forward.off_here', () => (scene.desk.remote.remoteExecute = false)],
-  ['attic is in quarantine', 'forward.barred', () => scene.standings.set(scene.attic.peer, quarantined)],
+  ['attic is in quarantine', 'forward.barred', () => scene.adminStates.set(scene.attic.peer, quarantined)],
   [
     'this machine is in quarantine',
     'forward.barred',
-    () => scene.standings.set(scene.desk.peer, quarantined),
+    () => scene.adminStates.set(scene.desk.peer, quarantined),
   ],
-  ['attic is retired', 'forward.barred', () => scene.standings.set(scene.attic.peer, retired)],
+  ['attic is retired', 'forward.barred', () => scene.adminStates.set(scene.attic.peer, retired)],
   [
     'the last task of a submitter ends there',
     'forward.no_task',
@@ -172,7 +172,7 @@ it('2 machines: maintenance lets an open forward go on until its deadline, and a
   const { peer } = scene.attic
   const maintenance = { field: 'maintenance', on: true } as const
   const order = (more: object) =>
-    scene.standings.set(peer, { ...FREE, maintenance: { ...maintenance, ...more } as never })
+    scene.adminStates.set(peer, { ...FREE, maintenance: { ...maintenance, ...more } as never })
   order({})
   await expect(scene.open({ port }).port).rejects.toMatchObject({ code: 'forward.barred' })
   expect(await ask(forward.port, 'b')).toBe('b')

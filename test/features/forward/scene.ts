@@ -16,7 +16,7 @@ import {
 import { FILES_STREAM } from '../../../src/features/files/node/messages.ts'
 import { Forwards } from '../../../src/features/forward/node/forwards.ts'
 import type { ForwardNotice, ForwardRequest } from '../../../src/features/forward/spec.ts'
-import type { Standing } from '../../../src/membership/index.ts'
+import type { AdminState } from '../../../src/membership/index.ts'
 import { peerIdOfSeed } from '../../../src/net/identity.ts'
 import { MeshNetwork } from '../../../src/net/index.ts'
 import { PROTOCOLS } from '../../../src/net/protocols.ts'
@@ -28,7 +28,7 @@ import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
 import { SCOPE, seeds, WAIT } from '../../net/support.ts'
 
-const FREE: Standing = { isQuarantined: false, isRetired: false, maintenance: undefined }
+const FREE: AdminState = { isQuarantined: false, isRetired: false, maintenance: undefined }
 
 interface Machine {
   readonly name: string
@@ -57,7 +57,7 @@ export class Scene {
   readonly desk: Machine
   readonly attic: Machine
   /** Both nodes know the same orders. */
-  readonly standings = new Map<PeerId, Standing>()
+  readonly adminStates = new Map<PeerId, AdminState>()
   readonly tasks = new Map<string, { record: Pick<TaskRecord, 'state' | 'attempt'> }>()
   readonly tooOld = new Set<PeerId>()
   areCallersGuests = false
@@ -184,7 +184,7 @@ export class Scene {
     const forwards = new Forwards({
       ...{ rpc, transport: network, streams, scheduler, clock, remote },
       events: { record: (event) => events.push(event) },
-      standing: (peer) => this.standings.get(peer) ?? FREE,
+      adminState: (peer) => this.adminStates.get(peer) ?? FREE,
       nameOf: (peer) => roster.get(peer) ?? peer,
       peerOf: (name) => [...roster].find(([, node]) => node === name)?.[0],
       noSuchNode: (node) => new CodedError('task.no_such_node', { node }),

@@ -42,7 +42,12 @@ test('results are not put back through a link that a later command has made', ()
   const { root, copy, owner } = scene()
   write(root, { 'held/out/planted': '' })
   mkdirSync(join(root, 'notes'))
-  const workspace = { folder: copy, place: '', record: '', note: (name: string) => join(root, 'notes', name) }
+  const workspace = {
+    folder: copy,
+    place: '',
+    record: '',
+    stateFile: (name: string) => join(root, 'notes', name),
+  }
   const files = walk(join(root, 'held')).filter((one) => one.kind === 'file')
   expect(returnResults(workspace, join(root, 'held'), files)).toEqual([])
   expect(readdirSync(owner)).toEqual(['node'])

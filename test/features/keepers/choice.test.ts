@@ -4,7 +4,7 @@ import { chooseKeeper, type Machine } from '../../../src/features/keepers/node/c
 const FREE = { isQuarantined: false, isRetired: false, maintenance: undefined }
 const machine = (name: string, record: object = {}, more: object = {}) =>
   ({
-    ...{ peer: name, name, isAdmin: true, isThere: true, standing: FREE, ...more },
+    ...{ peer: name, name, isAdmin: true, isThere: true, adminState: FREE, ...more },
     record: { version: '0.3.0', features: ['keepers'], remote_execute: true, ...record },
   }) as unknown as Machine
 const chosen = (machines: readonly Machine[], on: string[] = [], related: string[] = []) => {
@@ -32,7 +32,7 @@ test.each([
   [machine('a', { features: [], version: '0.2.0' }), 'populi 0.2.0 there needs an update'],
   [machine('a', {}, { isAdmin: false }), 'it is no admin'],
   [machine('a', {}, { isThere: false }), 'it is out of reach'],
-  [machine('a', {}, { standing: { ...FREE, isQuarantined: true } }), 'it is quarantined'],
+  [machine('a', {}, { adminState: { ...FREE, isQuarantined: true } }), 'it is quarantined'],
 ])('a machine that cannot keep a task is named with the reason %#', (one, why) => {
   expect(chosen([one], ['a'])).toBe(`a: ${why}`)
 })

@@ -13,15 +13,15 @@ interface Story {
   readonly steps: readonly string[]
 }
 
-const [NOTE, TAKE, VERDICT] = [
+const [MARKER, TAKE, VERDICT] = [
   'notebook writes the note',
   'notebook sends keeper.take',
   'nas writes the verdict',
 ]
 const WITHDRAW = ['notebook sends keeper.withdraw', 'nas answers keeper.withdraw']
-const TAKEN = [NOTE, TAKE, 'nas writes the task', VERDICT, 'nas answers keeper.take']
+const TAKEN = [MARKER, TAKE, 'nas writes the task', VERDICT, 'nas answers keeper.take']
 const REFUSED = [
-  NOTE,
+  MARKER,
   TAKE,
   VERDICT,
   'nas answers keeper.take',
@@ -30,23 +30,28 @@ const REFUSED = [
 ]
 
 const STORIES: readonly Story[] = [
-  { name: 'taken', lends: true, journal: 'nas', steps: [...TAKEN, NOTE, 'nas answers keeper.report', NOTE] },
+  {
+    name: 'taken',
+    lends: true,
+    journal: 'nas',
+    steps: [...TAKEN, MARKER, 'nas answers keeper.report', MARKER],
+  },
   { name: 'refused', lends: false, journal: 'notebook', steps: REFUSED },
   {
     ...{ name: 'withdrawn before the offer', lends: true, cancels: 'at once', journal: undefined },
-    steps: [NOTE, NOTE, 'notebook sends keeper.withdraw', VERDICT, 'nas answers keeper.withdraw', NOTE],
+    steps: [MARKER, MARKER, 'notebook sends keeper.withdraw', VERDICT, 'nas answers keeper.withdraw', MARKER],
   },
   {
     ...{ name: 'withdrawn while it is taken', lends: true, cancels: 1, journal: 'nas' },
-    steps: [...TAKEN, ...WITHDRAW, NOTE],
+    steps: [...TAKEN, ...WITHDRAW, MARKER],
   },
   {
     ...{ name: 'withdrawn while it is refused', lends: false, cancels: 1, journal: undefined },
-    steps: [NOTE, TAKE, NOTE, 'nas answers keeper.take', NOTE],
+    steps: [MARKER, TAKE, MARKER, 'nas answers keeper.take', MARKER],
   },
   {
     ...{ name: 'withdrawn as the refusal arrives', lends: false, cancels: 4.5, journal: 'notebook' },
-    steps: [NOTE, TAKE, VERDICT, NOTE, 'notebook writes the task', 'notebook removes the note'],
+    steps: [MARKER, TAKE, VERDICT, MARKER, 'notebook writes the task', 'notebook removes the note'],
   },
 ]
 
@@ -84,7 +89,7 @@ async function play({ lends, cancels }: Story, strike?: Strike): Promise<HandOve
     // The user repeats a cancel that was not acknowledged.
     if (cancels && !told.withdrawn) for (const side of SIDES) scene.submission(side)?.cancel()
     const isOpen = SIDES.some((side) => !mesh.get(side).up || scene.submission(side)?.isSettled === false)
-    return !isOpen && (scene.note?.state ?? 'over') === 'over'
+    return !isOpen && (scene.entry?.state ?? 'over') === 'over'
   }
   await mesh.time.until('the task and its note have ended', isOver)
 
@@ -93,7 +98,7 @@ async function play({ lends, cancels }: Story, strike?: Strike): Promise<HandOve
   expect(scene.journals.size).toBeLessThanOrEqual(1)
   expect(scene.executions.started).toBeLessThanOrEqual(1)
   expect(scene.executions.running).toBe(0)
-  const shown = (scene.submission('notebook')?.task.record ?? scene.note?.task)?.state
+  const shown = (scene.submission('notebook')?.task.record ?? scene.entry?.task)?.state
   if (told.added || shown !== undefined) expect(shown).toBe(cancels ? 'cancelled' : 'completed')
   if (shown === 'completed') expect(scene.executions.started).toBe(1)
   if (shown === undefined) expect(scene.journals.size).toBe(0)

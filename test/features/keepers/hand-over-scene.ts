@@ -6,7 +6,7 @@
 import { z } from 'zod'
 import { Keeping } from '../../../simulations/world/keeping.ts'
 import { decode, present, taskId } from '../../../src/base/index.ts'
-import type { Note } from '../../../src/features/keepers/node/note.ts'
+import type { HandOverRecord } from '../../../src/features/keepers/node/hand-over-record.ts'
 import type { RunRequest } from '../../../src/node/control/index.ts'
 import type { Submission } from '../../../src/node/index.ts'
 import { peerOf, TEST_CONFIG, VirtualMesh } from '../../node/support/virtual-mesh.ts'
@@ -59,7 +59,7 @@ export class HandOverScene {
     return present(this.keepings.get(side), 'a side')
   }
 
-  get note(): Note | undefined {
+  get entry(): HandOverRecord | undefined {
     return this.at('notebook').handOvers.get(TASK)
   }
 
@@ -84,7 +84,7 @@ export class HandOverScene {
       ...request,
     }
     const laptop = this.at('notebook')
-    return laptop.handOvers.add(laptop.noteFor(TASK, whole, peerOf('nas')))
+    return laptop.handOvers.add(laptop.noticeFor(TASK, whole, peerOf('nas')))
   }
 
   sync(): void {

@@ -11,7 +11,7 @@ async function takenUnheard(request = {}): Promise<HandOverScene> {
   scene.after('nas writes the verdict', () => scene.mesh.link('notebook', 'nas', false))
   void scene.add(request).then(() => scene.sync())
   await scene.mesh.time.until('it starts', () => scene.executions.started === 1)
-  expect(scene.note?.state).toBe('offered')
+  expect(scene.entry?.state).toBe('offered')
   return scene
 }
 
@@ -28,7 +28,7 @@ test('a refused task does not start again when the laptop crashes with its note,
   await time.run(10_000)
   expect(scene.submission('notebook')).toBeUndefined()
   expect(scene.executions.started).toBe(0)
-  expect(scene.note).toBeUndefined()
+  expect(scene.entry).toBeUndefined()
 })
 
 test('a keeper does not start a task again that its journal has dropped', async () => {
@@ -39,9 +39,9 @@ test('a keeper does not start a task again that its journal has dropped', async 
   await mesh.time.run(10)
   scene.crash('nas')
   mesh.restore('notebook', 'nas')
-  await mesh.time.until('the note is closed', () => scene.note?.state === 'over')
+  await mesh.time.until('the note is closed', () => scene.entry?.state === 'over')
   expect(scene.executions.started).toBe(1)
-  expect(scene.note?.task.error).toBe('its keeper nas does not know it any more')
+  expect(scene.entry?.task.error).toBe('its keeper nas does not know it any more')
 })
 
 test('a keeper that has dropped the verdict too finds the task in its history', async () => {
@@ -56,19 +56,19 @@ test('a keeper that has dropped the verdict too finds the task in its history', 
   await mesh.time.run(1000)
   scene.at('nas').history.set(TASK, remembered)
   mesh.restore('notebook', 'nas')
-  await mesh.time.until('the note is closed', () => scene.note?.state === 'over')
+  await mesh.time.until('the note is closed', () => scene.entry?.state === 'over')
   expect(scene.executions.started).toBe(1)
-  expect(scene.note?.task.state).toBe('completed')
+  expect(scene.entry?.task.state).toBe('completed')
 })
 
 test('a task that has failed for lack of an answer is cancelled when its keeper is back', async () => {
   const scene = await takenUnheard(FOREVER)
   const { mesh } = scene
   const atUnixMs = mesh.time.wall() - LIMITS.handOverMsMax
-  void scene.at('notebook').handOvers.change(TASK, (note) => ({ ...note, atUnixMs }))
-  await mesh.time.until('it fails', () => scene.note?.task.state === 'failed')
+  void scene.at('notebook').handOvers.change(TASK, (entry) => ({ ...entry, atUnixMs }))
+  await mesh.time.until('it fails', () => scene.entry?.task.state === 'failed')
   mesh.restore('notebook', 'nas')
-  await mesh.time.until('it is cancelled', () => scene.note?.task.state === 'cancelled')
+  await mesh.time.until('it is cancelled', () => scene.entry?.task.state === 'cancelled')
   expect(scene.executions).toEqual({ started: 1, running: 0 })
 })
 
@@ -77,7 +77,7 @@ test('a forced cancel reaches the keeper within seconds of its return', async ()
   const { mesh } = scene
   const laptop = scene.at('notebook')
   void laptop.withdraw(TASK).then(() => laptop.giveUp(TASK))
-  await mesh.time.until('it is given up', () => scene.note?.state === 'over')
+  await mesh.time.until('it is given up', () => scene.entry?.state === 'over')
   mesh.restore('notebook', 'nas')
   await mesh.time.until('nothing runs', () => scene.executions.running === 0, 10_000)
   expect(scene.submission('nas')?.task.record.cancelRequested).toBe(true)
@@ -87,7 +87,10 @@ test('a refusal fails a task whose user has named the keeper', async () => {
   const scene = await HandOverScene.start()
   scene.lends = false
   void scene.add({ keeper: 'nas' }).then(() => scene.sync())
-  await scene.mesh.time.until('it ends', () => scene.note?.state === 'over')
-  expect(scene.note?.task).toMatchObject({ state: 'failed', error: expect.stringContaining('does not lend') })
+  await scene.mesh.time.until('it ends', () => scene.entry?.state === 'over')
+  expect(scene.entry?.task).toMatchObject({
+    state: 'failed',
+    error: expect.stringContaining('does not lend'),
+  })
   expect(scene.journals.size).toBe(0)
 })

@@ -48,8 +48,8 @@ it('one that an order keeps from working, or that is silent, is not sent anythin
 })
 
 it('one that is lost later may have begun: told to end it, and not quiet', async () => {
-  let looks = 0
-  const { sent, execution } = handOver(() => looks++ === 0)
+  let polls = 0
+  const { sent, execution } = handOver(() => polls++ === 0)
   expect(await execution.ended).toMatchObject({ cause: 'guardian-lost', quiet: false })
   expect(sent).toEqual(['remote_task_envelope', 'remote_task_cancel'])
 })

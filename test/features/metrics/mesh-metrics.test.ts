@@ -42,11 +42,11 @@ class Mesh {
       },
       rights: { role: isAdmin ? 'admin' : 'worker', refusalHere: () => (isAdmin ? undefined : refusal) },
       members: () => members,
-      standing: (peer) => ({ isRetired: peer === 'retired' }) as never,
+      adminState: (peer) => ({ isRetired: peer === 'retired' }) as never,
       isTooOld: (peer) => peer === 'older',
       stats: () => stats(more),
       gpus: {
-        facts: { gpus: [], look: undefined, others: [] },
+        facts: { gpus: [], sample: undefined, others: [] },
         tasksOn: () => [],
         lastXids: { of: () => 0 } as never,
       },

@@ -13,13 +13,13 @@ function scene(answer: (stop: AbortSignal) => Posted | Promise<Posted>) {
   const time = new VirtualTime()
   const begin = time.now()
   const posts: string[] = []
-  const troubles: string[] = []
+  const problems: string[] = []
   const post = async (batch: readonly string[], stop: AbortSignal): Promise<Posted> => {
     posts.push(`${batch.length} at ${Math.round((time.now() - begin) / 1000)} s`)
     return answer(stop)
   }
-  const queue = new ExportQueue({ scheduler: time, post, onTrouble: (why) => troubles.push(why) })
-  return { time, posts, troubles, queue }
+  const queue = new ExportQueue({ scheduler: time, post, onProblem: (why) => problems.push(why) })
+  return { time, posts, problems, queue }
 }
 
 test('items of one second share requests, and an empty queue sends nothing', async () => {
@@ -31,11 +31,11 @@ test('items of one second share requests, and an empty queue sends nothing', asy
 
 test('a collector that comes back gets everything, after growing pauses or the one that it asks for', async () => {
   const answers = [AWAY, AWAY, { ...AWAY, afterMs: 30_000 }]
-  const { time, posts, troubles, queue } = scene(() => answers.shift() ?? TAKEN)
+  const { time, posts, problems, queue } = scene(() => answers.shift() ?? TAKEN)
   queue.add(items(3))
   await time.run(60_000)
   expect(posts).toEqual(['3 at 1 s', '3 at 2 s', '3 at 4 s', '3 at 34 s'])
-  expect([queue.counts, queue.trouble, troubles]).toEqual([{ sent: 3, dropped: 0 }, undefined, ['away']])
+  expect([queue.counts, queue.problem, problems]).toEqual([{ sent: 3, dropped: 0 }, undefined, ['away']])
 })
 
 test.each([
@@ -47,7 +47,7 @@ test.each([
   queue.add(items(3))
   await time.run(600_000)
   expect([posts.length, queue.counts]).toEqual([requests, { sent: 3 - dropped, dropped }])
-  expect(queue.trouble).toBeDefined()
+  expect(queue.problem).toBeDefined()
 })
 
 test('a collector that hangs fills the queue to its limit, and does not hold up the stop', async () => {

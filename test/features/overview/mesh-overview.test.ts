@@ -45,10 +45,10 @@ async function start(
 
 /** Only the parts that the overview needs. */
 function controlOf(name: string): Handlers<typeof OVERVIEW_CALLS> {
-  const { node, time, peer, book } = mesh.get(name)
-  const gpus = { facts: { gpus: [], look: undefined, others: [] }, hours: new GpuHours() }
+  const { node, time, peer, registry } = mesh.get(name)
+  const gpus = { facts: { gpus: [], poll: undefined, others: [] }, hours: new GpuHours() }
   const self = { peerId: peer, nodeId: name, scopeId: 'scope' }
-  const parts = { node, clock: time, scheduler: time, self, gpus, book, config: TEST_CONFIG }
+  const parts = { node, clock: time, scheduler: time, self, gpus, registry, config: TEST_CONFIG }
   const core = new LocalControl({
     ...{
       ...parts,
@@ -80,8 +80,8 @@ async function settled<Value>(
   return (result as unknown as { readonly value: Value | CodedError }).value
 }
 
-/** Twice, because the answer of a slow machine counts for the next look. */
-const look = async (name: string): Promise<OverviewView> =>
+/** Twice, because the answer of a slow machine counts for the next poll. */
+const poll = async (name: string): Promise<OverviewView> =>
   (await settled(controls.get(name)?.overview())) as OverviewView
 
 const submit = (name: string, argv: readonly string[], more: Partial<RunRequest> = {}): string =>
@@ -90,7 +90,7 @@ const submit = (name: string, argv: readonly string[], more: Partial<RunRequest>
     ...{ attached: false, ...more },
   }).task.taskId
 
-const figuresOf = ({ machines }: OverviewView, name: string) =>
+const statisticsOf = ({ machines }: OverviewView, name: string) =>
   machines.find(({ nodeId }) => nodeId === name)?.figures
 
 it('3 machines: each sees the tasks of all, with their names and without arguments or environment', async () => {
@@ -99,7 +99,7 @@ it('3 machines: each sees the tasks of all, with their names and without argumen
   const unnamed = submit('b', ['forever', 'my-password'], { on: 'c' })
   await mesh.time.run(1500)
   for (const viewer of ['a', 'b', 'c']) {
-    const view = await look(viewer)
+    const view = await poll(viewer)
     expect(view.tasks.map(({ taskId, name, submitter, state }) => [taskId, name, submitter, state])).toEqual(
       expect.arrayContaining([[unnamed, 'forever', 'b', 'running']]),
     )
@@ -122,7 +122,7 @@ it('2 machines: a task that waits says what must change, and the reason goes wit
   await mesh.time.run(1500)
   const second = submit('a', ['render'], wanted)
   await mesh.time.run(500)
-  const waits = async () => (await look('b')).tasks.find(({ taskId }) => taskId === second)
+  const waits = async () => (await poll('b')).tasks.find(({ taskId }) => taskId === second)
   expect(await waits()).toMatchObject({
     state: 'queued',
     waits: { ahead: 0, places: [{ node: 'b', conditions: [expect.stringContaining(`by task ${first}`)] }] },
@@ -139,24 +139,24 @@ it('3 machines, one killed: it is shown as gone, and the others go on without it
   await start(['a', 'b', 'c'])
   submit('c', ['forever'], { on: 'b' })
   await mesh.time.run(1000)
-  expect((await look('a')).tasks).toHaveLength(1)
+  expect((await poll('a')).tasks).toHaveLength(1)
   mesh.kill('c')
   await mesh.time.until(
     'it is taken for dead',
     () => mesh.get('a').node.membership.member(mesh.get('c').peer)?.status === 'dead',
     60_000,
   )
-  const view = await look('a')
-  expect(figuresOf(view, 'c')).toMatchObject({ from: 'record', silence: 'away' })
+  const view = await poll('a')
+  expect(statisticsOf(view, 'c')).toMatchObject({ from: 'record', silence: 'away' })
   // b still runs the task of the machine that is gone.
   expect(view.tasks).toMatchObject([{ name: 'forever', submitter: 'c', node: 'b', state: 'running' }])
 })
 
 it('2 machines, one with version 0.1: it is shown from its record and never asked', async () => {
   await start(['a', 'b'], { b: OLD })
-  const view = await look('a')
-  expect(figuresOf(view, 'b')).toMatchObject({ from: 'record', silence: 'older_version' })
-  expect(figuresOf(view, 'a')).toEqual({ from: 'told', ageMs: 0 })
+  const view = await poll('a')
+  expect(statisticsOf(view, 'b')).toMatchObject({ from: 'record', silence: 'older_version' })
+  expect(statisticsOf(view, 'a')).toEqual({ from: 'told', ageMs: 0 })
   expect(await settled(controls.get('a')?.cancelAt({ taskId: '7', node: 'b' }))).toMatchObject({
     code: 'task.elsewhere',
   })
@@ -166,19 +166,19 @@ it('2 machines, one stops answering: its last figures stay and get older, and th
   await start(['a', 'b'])
   submit('b', ['forever'], { on: 'b' })
   await mesh.time.run(500)
-  await look('a')
+  await poll('a')
   mesh.silence('a', 'b')
   await mesh.time.run(1200)
   const asked = mesh.time.now()
-  const view = await look('a')
+  const view = await poll('a')
   expect(mesh.time.now() - asked).toBeLessThanOrEqual(1100)
   expect(view.tasks).toHaveLength(1)
-  expect(figuresOf(view, 'b')).toMatchObject({ from: 'told', silence: 'no_answer' })
-  expect(figuresOf(view, 'b')?.ageMs).toBeGreaterThan(1200)
+  expect(statisticsOf(view, 'b')).toMatchObject({ from: 'told', silence: 'no_answer' })
+  expect(statisticsOf(view, 'b')?.ageMs).toBeGreaterThan(1200)
   // It is not asked again while the first question is open, so nobody waits.
   await mesh.time.run(1100)
   const again = mesh.time.now()
-  await look('a')
+  await poll('a')
   expect(mesh.time.now() - again).toBeLessThan(200)
 })
 
@@ -192,23 +192,23 @@ it('nobody looks: nobody is asked; two people who look share the answers', async
   })
   await mesh.time.run(10_000)
   expect(asked).toBe(0)
-  const view = await look('a')
-  await look('a')
+  const view = await poll('a')
+  await poll('a')
   expect(asked).toBe(1)
   // An answer above the limit is refused.
-  expect(figuresOf(view, 'b')).toMatchObject({ from: 'record', silence: 'no_answer' })
+  expect(statisticsOf(view, 'b')).toMatchObject({ from: 'record', silence: 'no_answer' })
 })
 
 it('a worker learns no names of tasks, and an admin cancels a task at the machine of its submitter', async () => {
   await start(['a', 'b', 'rented'], {}, { rented: 'worker' })
   const id = submit('b', ['forever'], { on: 'b' })
   await mesh.time.run(500)
-  const seen = await look('rented')
+  const seen = await poll('rented')
   expect(seen.tasks).toEqual([])
-  expect(figuresOf(seen, 'b')).toMatchObject({ from: 'record', silence: 'not_allowed' })
+  expect(statisticsOf(seen, 'b')).toMatchObject({ from: 'record', silence: 'not_allowed' })
   expect(await settled(controls.get('a')?.cancelAt({ taskId: id, node: 'b' }))).toBeUndefined()
   await mesh.time.until('it is cancelled', () => mesh.get('b').node.submitter.unfinished().length === 0)
-  expect((await look('a')).tasks).toEqual([])
+  expect((await poll('a')).tasks).toEqual([])
   expect(await settled(controls.get('a')?.cancelAt({ taskId: id, node: 'b' }))).toMatchObject({
     code: 'task.ended',
   })
@@ -223,7 +223,7 @@ it('a mesh with more machines than are asked: the others are shown from their re
     .toSorted((one, other) => Number(other.self) - Number(one.self))
   const many = Array.from({ length: LIMITS.overviewMachinesMax }, () => others[0])
   vi.spyOn(membership, 'members').mockReturnValue([self, ...many, ...others.slice(1)] as never)
-  const { machines } = await look('a')
+  const { machines } = await poll('a')
   vi.restoreAllMocks()
   expect(machines.filter(({ figures }) => figures.silence === 'too_many')).toHaveLength(2)
 })

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { LIMITS, nodeId, type PeerId, silentLogger } from '../../../src/base/index.ts'
 import { Claims } from '../../../src/features/reactions/node/claims.ts'
-import type { News } from '../../../src/features/reactions/node/news.ts'
 import { Relay, subscriptionsOf } from '../../../src/features/reactions/node/relay.ts'
+import type { RuleEvent } from '../../../src/features/reactions/node/rule-event.ts'
 import type { MemberView } from '../../../src/membership/index.ts'
 import type { Rpc } from '../../../src/node/peers/rpc.ts'
 import { A, B, pair } from '../../node/support/rpc-pair.ts'
 import { VirtualTime } from '../../node/support/virtual-time.ts'
-import { MINUTE, news, rulesOf } from './support.ts'
+import { event, MINUTE, rulesOf } from './support.ts'
 
 const CLAIM = { key: 'event', isUnique: true }
 
@@ -75,12 +75,12 @@ test('2 machines: a submitter that has fallen silent is not waited for, and lose
 function relaying() {
   const time = new VirtualTime()
   const { asking, serving, left } = pair()
-  const heard: News[] = []
+  const heard: RuleEvent[] = []
   const { rules } = rulesOf('[reaction]\non = "task:failed"\nranLongerThan = "1m"\ndo.run = "true"')
   const hearer = { peer: B, record: { rules: { hear: subscriptionsOf(rules) } } } as MemberView
   const common = {
     ...{ self: nodeId('rented'), clock: time, scheduler: time, logger: silentLogger },
-    book: { isAdmin: () => false, nodeIdOf: () => nodeId('rented') },
+    registry: { isAdmin: () => false, nodeIdOf: () => nodeId('rented') },
     ...{ subscribers: () => [hearer], ownSubscriptions: () => ({}), isRunning: () => true },
     isUnfetched: (taskId: string) => taskId === 'left',
   }
@@ -91,11 +91,11 @@ function relaying() {
 test('2 machines: only wanted events travel, without their error texts, and old ones are given up', async () => {
   const { time, left, heard, relay } = relaying()
   left.answer = 'full'
-  relay.pass(news(0, 'task:failed', 'attic', { taskId: 1, ranMs: MINUTE }))
+  relay.pass(event(0, 'task:failed', 'attic', { taskId: 1, ranMs: MINUTE }))
   await time.run(LIMITS.eventRelayMsMax)
-  relay.pass(news(0, 'task:failed', 'attic', { taskId: 2, ranMs: 1 }))
+  relay.pass(event(0, 'task:failed', 'attic', { taskId: 2, ranMs: 1 }))
   relay.pass(
-    news(0, 'task:failed', 'attic', { taskId: 3, ranMs: MINUTE, detail: 'cannot start x --password' }),
+    event(0, 'task:failed', 'attic', { taskId: 3, ranMs: MINUTE, detail: 'cannot start x --password' }),
   )
   left.answer = 'queued'
   await time.run(MINUTE)
@@ -111,7 +111,7 @@ test('2 machines: a worker tells of a final result that was not fetched, within 
     ['left', 'lease-lost'],
     ['left', 'timeout'],
   ] as const)
-    relay.pass({ ...news(0, 'task:ended', 'laptop', { taskId, ranMs: MINUTE, runState: 'error' }), reason })
+    relay.pass({ ...event(0, 'task:ended', 'laptop', { taskId, ranMs: MINUTE, runState: 'error' }), reason })
   await time.run(900)
   expect(heard).toMatchObject([
     {

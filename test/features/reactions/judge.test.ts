@@ -1,27 +1,28 @@
 import { expect, test } from 'vitest'
 import { Judge, replay } from '../../../src/features/reactions/node/judge.ts'
-import { type News, orderReasonOf } from '../../../src/features/reactions/node/news.ts'
-import { MINUTE, news, rulesOf } from './support.ts'
+import { orderReasonOf, type RuleEvent } from '../../../src/features/reactions/node/rule-event.ts'
+import { event, MINUTE, rulesOf } from './support.ts'
 
 const rule = (...lines: string[]): string => `[[reaction]]\n${lines.join('\n')}\ndo.speak = "say"\n`
 const LOST = 'on = ["member:dead", "member:alive"]'
 const isLaptop = (node: string): boolean => node === 'laptop'
 
 /** The minute and the outcome of each verdict. */
-function judged(text: string, events: readonly News[], self = 'desk'): readonly string[] {
+function judged(text: string, events: readonly RuleEvent[], self = 'desk'): readonly string[] {
   const others = ['desk', 'attic', 'laptop'].filter((name) => name !== self)
   return replay(rulesOf(text).rules, events, { self, isLaptop, others }, 2000 * MINUTE).map(
     ({ atUnixMs, outcome }) => `${atUnixMs / MINUTE} ${outcome}`,
   )
 }
 
-const away = (node: string, from: number, to: number): News[] => [
-  news(from, 'member:dead', node),
-  news(to, 'member:alive', node, { was: 'dead' }),
+const away = (node: string, from: number, to: number): RuleEvent[] => [
+  event(from, 'member:dead', node),
+  event(to, 'member:alive', node, { was: 'dead' }),
 ]
-const inOrder = (...events: News[]): News[] => events.sort((one, other) => one.atUnixMs - other.atUnixMs)
-const failed = (minute: number, detail: News['detail'] = {}): News =>
-  news(minute, 'task:failed', 'attic', { taskId: minute, ...detail })
+const inOrder = (...events: RuleEvent[]): RuleEvent[] =>
+  events.sort((one, other) => one.atUnixMs - other.atUnixMs)
+const failed = (minute: number, detail: RuleEvent['detail'] = {}): RuleEvent =>
+  event(minute, 'task:failed', 'attic', { taskId: minute, ...detail })
 
 test('a long task fires once, although its worker and its submitter both tell of it', () => {
   const long = { taskId: 7, ranMs: 6 * MINUTE, name: 'Train llama' }
@@ -64,7 +65,7 @@ test('a laptop that naps all night fires no rule of another machine, unless the 
 
 test('a machine that wakes does not blame the others, but tells of one that stays away', () => {
   const events = inOrder(
-    news(100, 'node:slept', 'desk', { ms: 90 * MINUTE }),
+    event(100, 'node:slept', 'desk', { ms: 90 * MINUTE }),
     ...away('nas', 100.25, 100.5),
     ...away('attic', 100.25, 200),
   )
@@ -72,20 +73,20 @@ test('a machine that wakes does not blame the others, but tells of one that stay
 })
 
 test('the own sleep does not count as time that a fault has lasted', () => {
-  const events = inOrder(...away('attic', 1, 100.5), news(100, 'node:slept', 'desk', { ms: 98 * MINUTE }))
+  const events = inOrder(...away('attic', 1, 100.5), event(100, 'node:slept', 'desk', { ms: 98 * MINUTE }))
   expect(judged(rule(LOST, 'lasts = "2m"'), events)).toEqual(['100.5 brief'])
 })
 
 test('a laptop on a train tells of no loss, and at home only of a machine that is still away', () => {
-  const trip = (atticBack: number): News[] =>
+  const trip = (atticBack: number): RuleEvent[] =>
     inOrder(...away('desk', 1, 299.75), ...away('attic', 1, atticBack))
   expect(judged(rule(LOST), trip(300.25), 'laptop')).toEqual(['299.75 brief', '300.25 brief'])
   expect(judged(rule(LOST), trip(400), 'laptop')).toEqual(['299.75 brief', '301 fired', '400 fired'])
 })
 
 test('each GPU has a fault of its own', () => {
-  const gpu = (minute: number, verb: string, uuid: string): News =>
-    news(minute, `gpu:${verb}`, 'attic', { uuid })
+  const gpu = (minute: number, verb: string, uuid: string): RuleEvent =>
+    event(minute, `gpu:${verb}`, 'attic', { uuid })
   const events = [gpu(1, 'withheld', 'a'), gpu(2, 'withheld', 'b'), gpu(3, 'released', 'a')]
   expect(judged(rule('on = "gpu:withheld"', 'lasts = "5m"'), events)).toEqual(['3 brief', '7 fired'])
 })
@@ -95,7 +96,7 @@ test('no rule fires for what it has caused, and a chain ends after three rules',
     failed(1, { causedBy: 'me other' }),
     failed(2, { causedBy: 'a b' }),
     failed(3, { causedBy: 'a b c' }),
-    news(4, 'admin:order_accepted', 'attic', { why: orderReasonOf(['me']) }),
+    event(4, 'admin:order_accepted', 'attic', { why: orderReasonOf(['me']) }),
   ]
   expect(judged(rule('name = "me"', 'on = "task:failed, admin:order_accepted"'), events)).toEqual([
     '1 recursion',
@@ -119,7 +120,7 @@ test('the eleventh firing in a minute mutes the rule for an hour, unless it only
 
 test('a flood mutes no other rule, and a fault that lasts through a muting is told afterwards', () => {
   const failures = Array.from({ length: 11 }, (_, taskId) => failed(1, { taskId }))
-  const lost = news(2, 'member:dead', 'attic')
+  const lost = event(2, 'member:dead', 'attic')
   expect(judged(rule('on = "task:failed"') + rule(LOST), [...failures, lost]).at(-1)).toBe('2 fired')
   expect(judged(rule('on = "task:failed, member:dead"'), [...failures, lost]).slice(-2)).toEqual([
     '2 muted',

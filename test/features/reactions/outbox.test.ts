@@ -38,11 +38,11 @@ test('a broken channel delays no other, and delivers in order when it works agai
     post('screen', 'three'),
   ])
   await time.run(60 * MINUTE)
-  expect([sent, outbox.troubles.length]).toEqual([['three'], 1])
+  expect([sent, outbox.problems.length]).toEqual([['three'], 1])
   broken.clear()
   await time.run(MINUTE)
   expect(sent.join()).toMatch(/^three,one That was 1 h ago.,two That was 1 h ago.$/)
-  expect([dropped, outbox.troubles]).toEqual([['bad'], []])
+  expect([dropped, outbox.problems]).toEqual([['bad'], []])
 })
 
 test('the fullest channel loses its oldest message at the limit, and all are dropped after a day', async () => {

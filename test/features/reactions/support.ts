@@ -3,9 +3,9 @@ import { createServer, type IncomingHttpHeaders } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
 import { nodeId, type Role, unixMs } from '../../../src/base/index.ts'
-import type { News } from '../../../src/features/reactions/node/news.ts'
 import { readRules } from '../../../src/features/reactions/node/read-rules.ts'
 import type { RuleSet } from '../../../src/features/reactions/node/rule.ts'
+import type { RuleEvent } from '../../../src/features/reactions/node/rule-event.ts'
 import { type ReactionsView, RULE_TABLES } from '../../../src/features/reactions/spec.ts'
 import { tomlValues } from '../../../src/node/config/toml-file.ts'
 
@@ -23,7 +23,12 @@ export const MINUTE = 60_000
 export const rulesOf = (text: string, role: Role = 'admin', path = 'populi.toml'): RuleSet =>
   readRules({ path, text, values: tomlValues(text, new Set(RULE_TABLES)) }, role)
 
-export function news(minute: number, type: string, node: string, detail: News['detail'] = {}): News {
+export function event(
+  minute: number,
+  type: string,
+  node: string,
+  detail: RuleEvent['detail'] = {},
+): RuleEvent {
   const atUnixMs = unixMs(Math.round(minute * MINUTE))
   return { sequence: atUnixMs, atUnixMs, type, node: nodeId(node), reason: undefined, detail }
 }

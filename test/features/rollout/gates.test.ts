@@ -18,7 +18,7 @@ import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
 import { FakeControl } from '../../node/control/fake-control.ts'
 import { controlOf } from '../../node/control/harness.ts'
-import { news, rulesOf } from '../reactions/support.ts'
+import { event, rulesOf } from '../reactions/support.ts'
 import { switchScene, TOKEN } from './scene.ts'
 
 type Scene = Awaited<ReturnType<typeof switchScene>>
@@ -143,7 +143,10 @@ async function react({ at, mesh }: Scene, rule: string, outcome: 'fired' | 'watc
     deliver: () => Promise.reject(new CodedError('notify.failed')),
   })
   for (const one of set.rules)
-    deeds.carryOut({ rule: one, outcome, news: news(0, 'task:failed', 'b'), atUnixMs: mesh.time.wall() }, set)
+    deeds.carryOut(
+      { rule: one, outcome, news: event(0, 'task:failed', 'b'), atUnixMs: mesh.time.wall() },
+      set,
+    )
   await mesh.time.run(0)
 }
 

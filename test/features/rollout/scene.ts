@@ -32,10 +32,10 @@ async function boot(mesh: VirtualMesh, name: Name, dataDir: string) {
   const events = new EventLog({ clock: mesh.time, logger: silentLogger, ...files })
   mesh.get(name).log = events
   await mesh.boot(name, { remote: config.remote })
-  const { node, transport, book, time, meta, peer } = mesh.get(name)
+  const { node, transport, registry, time, meta, peer } = mesh.get(name)
   const identity = { nodeId: nodeId(name), peerId: peer }
   const audit = new Audit(events, identity.nodeId)
-  const opened = { dataDir, config, switches, events, audit, identity, book, clock: time }
+  const opened = { dataDir, config, switches, events, audit, identity, registry, clock: time }
   const switching = { switchControl: createSwitchControl(opened, node, transport, async () => undefined) }
   const parts = {
     ...opened,
@@ -51,7 +51,7 @@ async function boot(mesh: VirtualMesh, name: Name, dataDir: string) {
     version: '0.2.0',
     gatesOpen: false,
     unopened: [] as string[],
-    traceTroubles: [],
+    traceProblems: [],
     rulesWithoutText: ['voice-only'],
   }
   const surroundings = async () => ({

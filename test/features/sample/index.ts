@@ -32,11 +32,11 @@ export const GREET_CALLS = {
 
 const GREET = peerRequest('greet.send', { roles: ALL, input: z.string(), output: z.string() })
 
-function create({ node, book, config, identity }: Host): Parts<typeof GREET_CALLS> {
+function create({ node, registry, config, identity }: Host): Parts<typeof GREET_CALLS> {
   node.rpc.handle(GREET, (name) => `${settingsOf(config, SETTINGS).greeting}, ${name}`)
   return {
     handlers: {
-      greet: (asked) => node.rpc.request(book.find(asked.node).peer, GREET, identity.nodeId, 60_000),
+      greet: (asked) => node.rpc.request(registry.find(asked.node).peer, GREET, identity.nodeId, 60_000),
     },
     filter: ({ extra }, { id }) => (extra?.['greet'] === id ? 'a machine does not greet itself' : undefined),
     prestart: ({ resources: { extra: { greet } = {} } }) =>

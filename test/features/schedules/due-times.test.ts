@@ -39,7 +39,7 @@ it('100,000 due times under changing leaders: none begins two runs, and each tha
   const stepAt = (now: number) =>
     stepWhenDue(row(), reading, {
       now: unixMs(now),
-      obstacle: undefined,
+      blocker: undefined,
       isHeldUp: () => false,
       findPlace: () => place,
     })

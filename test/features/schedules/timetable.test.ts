@@ -67,7 +67,7 @@ function changesOf(zone: string): Change[] {
   return changes
 }
 
-/** Looks at the clock every quarter of an hour, as a person would. */
+/** Checks the clock every quarter of an hour, as a person would. */
 function watched(
   { at, before, after }: Change,
   matches: (reading: Date) => boolean,

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import type { NodeRecord, Standing } from '../../../src/membership/index.ts'
+import type { AdminState, NodeRecord } from '../../../src/membership/index.ts'
 import { kindOf } from '../../../src/node/authority/voter-wish.ts'
 
-const IN_SERVICE = { isQuarantined: false, isRetired: false, maintenance: undefined } as Standing
+const IN_SERVICE = { isQuarantined: false, isRetired: false, maintenance: undefined } as AdminState
 const record = (fields: Partial<NodeRecord>) => ({ features: ['laptop_votes'], ...fields }) as NodeRecord
 
 test.for<[string, Partial<NodeRecord>, string]>([

@@ -27,8 +27,8 @@ function scene(isOn = true) {
     runsTasks: () => facts.runs,
     hasOpenTasks: () => facts.isOpen,
   })
-  const change = (news: Partial<typeof facts>, thenMs: number): Promise<void> => {
-    Object.assign(facts, news)
+  const change = (updates: Partial<typeof facts>, thenMs: number): Promise<void> => {
+    Object.assign(facts, updates)
     awake.notice()
     return time.run(thenMs)
   }

@@ -179,15 +179,15 @@ describe('the folder of a running node', () => {
   function watched() {
     const errors: CodedError[] = []
     const told = Promise.withResolvers<CodedError>()
-    let look: () => void = () => undefined
+    let poll: () => void = () => undefined
     const watch = new FolderWatch(dataDir)
     const scheduler = {
       now: () => 0,
       after: () => () => undefined,
       every: (_: number, callback: () => void) => {
-        look = callback
+        poll = callback
         return () => {
-          look = () => undefined
+          poll = () => undefined
         }
       },
     }
@@ -195,7 +195,7 @@ describe('the folder of a running node', () => {
       errors.push(error)
       told.resolve(error)
     })
-    return { watch, told: told.promise, look: () => look() }
+    return { watch, told: told.promise, poll: () => poll() }
   }
 
   test.each<[string, () => void]>([
@@ -210,11 +210,11 @@ describe('the folder of a running node', () => {
       },
     ],
   ])('that was %s is missed', async (_, change) => {
-    const { watch, told, look } = watched()
-    expect(watch.look()).toBeUndefined()
+    const { watch, told, poll } = watched()
+    expect(watch.poll()).toBeUndefined()
     change()
-    expect(watch.look()).toMatchObject({ code: 'store.gone' })
-    look()
+    expect(watch.poll()).toMatchObject({ code: 'store.gone' })
+    poll()
     expect(await told).toMatchObject({ code: 'store.gone', details: { path: dataDir } })
   })
 })

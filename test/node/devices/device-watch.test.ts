@@ -2,14 +2,14 @@
 
 import { describe, expect, it } from 'vitest'
 import { bootMs, LIMITS, nodeId, silentLogger } from '../../../src/base/index.ts'
-import type { Device, DevicePower, DriverLook } from '../../../src/gpu/index.ts'
+import type { Device, DevicePower, DriverSample } from '../../../src/gpu/index.ts'
 import { type DeviceDriver, DeviceWatch } from '../../../src/node/devices/device-watch.ts'
 import { EVERY_DEVICE_OF, withheldFields } from '../../../src/node/devices/withheld-devices.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import type { ProcessIdentity } from '../../../src/os/linux/processes.ts'
 import type { MetaStore } from '../../../src/store/index.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
-import { played, process, ready as readyLook } from './played-look.ts'
+import { played, process, ready as readySample } from './fake-sample.ts'
 
 const OURS: readonly ProcessIdentity[] = [
   { pid: 4242, startTicks: 100 },
@@ -20,21 +20,21 @@ const AGAIN_MS = 5000
 
 class PlayedDriver implements DeviceDriver {
   isThere = true
-  looks = 0
+  samples = 0
   isStopped = false
   power: DevicePower = 'always-on'
   rests = 0
-  private now: DriverLook | undefined = ready([])
-  private readonly waiting: ((look: DriverLook) => void)[] = []
+  private now: DriverSample | undefined = ready([])
+  private readonly waiting: ((sample: DriverSample) => void)[] = []
 
-  /** `undefined`: no look is answered until there is something to answer. */
-  shows(look: DriverLook | undefined): void {
-    this.now = look
-    if (look !== undefined) for (const answer of this.waiting.splice(0)) answer(look)
+  /** `undefined`: no poll is answered until there is something to answer. */
+  shows(sample: DriverSample | undefined): void {
+    this.now = sample
+    if (sample !== undefined) for (const answer of this.waiting.splice(0)) answer(sample)
   }
 
-  look(): Promise<DriverLook> {
-    this.looks++
+  sample(): Promise<DriverSample> {
+    this.samples++
     if (this.now !== undefined) return Promise.resolve(this.now)
     return new Promise((resolve) => this.waiting.push(resolve))
   }
@@ -49,9 +49,9 @@ class PlayedDriver implements DeviceDriver {
 }
 
 /** Two devices; the first one has these processes. */
-function ready(pids: readonly number[], more: Partial<Device> = {}): DriverLook {
+function ready(pids: readonly number[], more: Partial<Device> = {}): DriverSample {
   const processes = { value: pids.map((pid) => process(pid, 3)) }
-  return readyLook([played(0, { processes, ...more }), played(1)])
+  return readySample([played(0, { processes, ...more }), played(1)])
 }
 
 const absent = (missing: 'lost' | 'failed' | 'unsupported'): Partial<Device> => ({
@@ -92,9 +92,9 @@ class World {
       events: { record: (event) => this.events.push(event) },
       self: nodeId('attic'),
       livesAs: (pid) => this.living.get(pid),
-      lookEveryMs: AGAIN_MS,
+      pollEveryMs: AGAIN_MS,
       desktopMib: 1536,
-      onLook: (look) => this.seen.push(look.state),
+      onSample: (sample) => this.seen.push(sample.state),
       onWithheld: (finding) => this.changes.push(finding?.uuid),
       failed: (thrown) => this.failures.push(thrown),
     })
@@ -105,14 +105,14 @@ class World {
   async prove(
     by = NO_LEASE as number | undefined,
     ms = 10_000,
-  ): Promise<{ isQuiet: boolean; tookMs: number }> {
+  ): Promise<{ isTerminated: boolean; tookMs: number }> {
     const start = this.time.now()
-    let verdict: { isQuiet: boolean; tookMs: number } | undefined
-    void this.watch.prove(OURS, by === undefined ? undefined : bootMs(start + by)).then((isQuiet) => {
-      verdict = { isQuiet, tookMs: this.time.now() - start }
+    let verdict: { isTerminated: boolean; tookMs: number } | undefined
+    void this.watch.prove(OURS, by === undefined ? undefined : bootMs(start + by)).then((isTerminated) => {
+      verdict = { isTerminated, tookMs: this.time.now() - start }
     })
     await this.time.until('a verdict', () => verdict !== undefined, ms)
-    return verdict ?? { isQuiet: false, tookMs: Number.NaN }
+    return verdict ?? { isTerminated: false, tookMs: Number.NaN }
   }
 
   get withheld() {
@@ -140,21 +140,21 @@ describe('the end of an execution', () => {
     const world = new World()
     world.driver.isThere = false
     world.watch.start()
-    expect(await world.prove()).toEqual({ isQuiet: true, tookMs: 0 })
-    expect(world.driver.looks).toBe(0)
+    expect(await world.prove()).toEqual({ isTerminated: true, tookMs: 0 })
+    expect(world.driver.samples).toBe(0)
   })
 
   it('without a process: quiet, and nobody is asked', async () => {
     const world = new World()
     expect(await world.watch.prove([], NO_LEASE)).toBe(true)
-    expect(world.driver.looks).toBe(0)
+    expect(world.driver.samples).toBe(0)
   })
 
   it('of which the driver lists nothing, but others: quiet after one look', async () => {
     const world = new World()
     world.driver.shows(ready([77]))
-    expect(await world.prove()).toEqual({ isQuiet: true, tookMs: 0 })
-    expect(world.driver.looks).toBe(1)
+    expect(await world.prove()).toEqual({ isTerminated: true, tookMs: 0 })
+    expect(world.driver.samples).toBe(1)
     expect(world.withheld).toEqual([])
   })
 
@@ -162,8 +162,8 @@ describe('the end of an execution', () => {
     const world = new World()
     world.driver.shows(ready([4243]))
     world.time.after(2000, () => world.driver.shows(ready([])))
-    const { isQuiet, tookMs } = await world.prove()
-    expect(isQuiet).toBe(true)
+    const { isTerminated, tookMs } = await world.prove()
+    expect(isTerminated).toBe(true)
     expect(tookMs).toBeGreaterThanOrEqual(2000)
     expect(tookMs).toBeLessThan(2200)
     expect(world.events).toEqual([])
@@ -172,8 +172,8 @@ describe('the end of an execution', () => {
   it('of which the driver lists a process for longer than the lease leaves: not quiet in time, and the device is withheld', async () => {
     const world = new World()
     world.driver.shows(ready([4243]))
-    const { isQuiet, tookMs } = await world.prove(250)
-    expect(isQuiet).toBe(false)
+    const { isTerminated, tookMs } = await world.prove(250)
+    expect(isTerminated).toBe(false)
     expect(tookMs).toBeLessThanOrEqual(250)
     expect(world.withheld).toEqual([{ uuid: 'GPU-0', reason: 'gpu_not_quiet' }])
     expect(world.events[0]?.detail).toMatchObject({ uuid: 'GPU-0', detail: 'pid 4243 with 3 MiB' })
@@ -181,29 +181,29 @@ describe('the end of an execution', () => {
 
   it('after the time of its lease: one look all the same', async () => {
     const world = new World()
-    expect(await world.prove(-1)).toEqual({ isQuiet: true, tookMs: 0 })
+    expect(await world.prove(-1)).toEqual({ isTerminated: true, tookMs: 0 })
   })
 
   it('whose pid another process has now: that one is not waited for', async () => {
     const world = new World()
     world.living.set(4242, 999)
     world.driver.shows(ready([4242]))
-    expect((await world.prove()).isQuiet).toBe(true)
+    expect((await world.prove()).isTerminated).toBe(true)
     world.living.set(4242, 100)
-    expect((await world.prove(200)).isQuiet).toBe(false)
+    expect((await world.prove(200)).isTerminated).toBe(false)
   })
 
   it('with a driver that never tells of processes: the process group is all the proof there is', async () => {
     const world = new World()
     world.driver.shows(ready([], absent('unsupported')))
-    expect(await world.prove()).toEqual({ isQuiet: true, tookMs: 0 })
+    expect(await world.prove()).toEqual({ isTerminated: true, tookMs: 0 })
     expect(world.withheld).toEqual([])
   })
 
   it('with a device that is lost: quiet, for it executes nothing, and the device is withheld', async () => {
     const world = new World()
     world.driver.shows(ready([], absent('lost')))
-    expect(await world.prove()).toEqual({ isQuiet: true, tookMs: 0 })
+    expect(await world.prove()).toEqual({ isTerminated: true, tookMs: 0 })
     expect(world.withheld).toEqual([{ uuid: 'GPU-0', reason: 'gpu_lost' }])
     world.watch.start()
     world.driver.shows(ready([]))
@@ -214,14 +214,14 @@ describe('the end of an execution', () => {
   it('with a device that fails to tell: not quiet', async () => {
     const world = new World()
     world.driver.shows(ready([], absent('failed')))
-    expect((await world.prove(1000)).isQuiet).toBe(false)
+    expect((await world.prove(1000)).isTerminated).toBe(false)
     expect(world.withheld).toEqual([{ uuid: 'GPU-0', reason: 'gpu_unreadable' }])
   })
 
   it('with a driver that refuses: quiet by the process group', async () => {
     const world = new World()
     world.driver.shows({ state: 'unusable', reason: 'version mismatch' })
-    expect(await world.prove()).toEqual({ isQuiet: true, tookMs: 0 })
+    expect(await world.prove()).toEqual({ isTerminated: true, tookMs: 0 })
   })
 
   it('that was updated under a running system: every device is withheld until the machine was restarted', async () => {
@@ -243,7 +243,7 @@ describe('the end of an execution', () => {
     world.driver.shows({ state: 'silent', reason: 'the probe ended' })
     expect(await verdict).toBe(false)
     await world.time.run(60_000)
-    expect([world.driver.isStopped, world.driver.looks]).toEqual([true, 1])
+    expect([world.driver.isStopped, world.driver.samples]).toEqual([true, 1])
   })
 })
 
@@ -253,8 +253,8 @@ describe('a driver that hangs', () => {
     world.watch.start()
     await world.time.run(1)
     world.driver.shows(undefined)
-    expect(await world.prove(250)).toEqual({ isQuiet: false, tookMs: 250 })
-    expect(await world.prove()).toEqual({ isQuiet: false, tookMs: LIMITS.gpuQuietMsMax })
+    expect(await world.prove(250)).toEqual({ isTerminated: false, tookMs: 250 })
+    expect(await world.prove()).toEqual({ isTerminated: false, tookMs: LIMITS.gpuReleaseMsMax })
     const reason = 'gpu_driver_silent'
     expect(world.withheld).toEqual([
       { uuid: 'GPU-0', reason },
@@ -266,16 +266,16 @@ describe('a driver that hangs', () => {
     const world = new World()
     world.driver.shows(ready([4242]))
     world.time.after(100, () => world.driver.shows(undefined))
-    expect((await world.prove(250)).isQuiet).toBe(false)
+    expect((await world.prove(250)).isTerminated).toBe(false)
     expect(world.withheld).toEqual([{ uuid: 'GPU-0', reason: 'gpu_not_quiet' }])
   })
 
   it('and was found silent: the next ends do not wait for it again, until it answers', async () => {
     const world = new World()
     world.driver.shows({ state: 'silent', reason: 'no answer within 10000 ms' })
-    expect(await world.prove()).toEqual({ isQuiet: false, tookMs: 0 })
-    expect(await world.prove()).toEqual({ isQuiet: false, tookMs: 0 })
-    expect(world.driver.looks).toBe(1)
+    expect(await world.prove()).toEqual({ isTerminated: false, tookMs: 0 })
+    expect(await world.prove()).toEqual({ isTerminated: false, tookMs: 0 })
+    expect(world.driver.samples).toBe(1)
     expect(world.withheld).toEqual([{ uuid: EVERY_DEVICE_OF.nvidia, reason: 'gpu_driver_silent' }])
     world.watch.start()
     world.driver.shows(ready([4242]))
@@ -283,7 +283,7 @@ describe('a driver that hangs', () => {
     // After the answer it is known which device it is.
     expect(world.withheld).toEqual([{ uuid: 'GPU-0', reason: 'gpu_not_quiet' }])
     world.driver.shows(ready([]))
-    expect(await world.prove()).toEqual({ isQuiet: true, tookMs: 0 })
+    expect(await world.prove()).toEqual({ isTerminated: true, tookMs: 0 })
   })
 
   it('from the start of the node on: it is asked again, also when nothing is withheld', async () => {
@@ -352,7 +352,7 @@ describe('a device that is withheld', () => {
 
   it('and unplugged, or without a driver any more: there is nothing left to withhold', async () => {
     const unplugged = await withheld()
-    unplugged.driver.shows({ ...ready([]), devices: [] } as DriverLook)
+    unplugged.driver.shows({ ...ready([]), devices: [] } as DriverSample)
     await unplugged.time.run(AGAIN_MS)
     expect(unplugged.withheld).toEqual([])
     const gone = await withheld()
@@ -406,10 +406,10 @@ describe('the regular looks', () => {
     world.driver.shows(undefined)
     world.watch.start()
     await world.time.run(10 * AGAIN_MS)
-    expect(world.driver.looks).toBe(1)
+    expect(world.driver.samples).toBe(1)
     world.driver.shows(ready([]))
     await world.time.run(AGAIN_MS)
-    expect(world.driver.looks).toBe(2)
+    expect(world.driver.samples).toBe(2)
   })
 
   it('leave devices alone that could sleep and that nobody uses, and come back when somebody has woken them', async () => {
@@ -420,15 +420,15 @@ describe('the regular looks', () => {
     world.driver.shows(ready([], { graphics, processes: { value: [kwin] } }))
     world.watch.start()
     await world.time.run(5 * AGAIN_MS)
-    expect([world.driver.looks, world.driver.rests]).toEqual([1, 1])
+    expect([world.driver.samples, world.driver.rests]).toEqual([1, 1])
     world.driver.power = 'asleep'
     await world.time.run(100 * AGAIN_MS)
-    // A sleeping device runs no process, so an end needs no look at it either.
-    expect(await world.prove()).toEqual({ isQuiet: true, tookMs: 0 })
-    expect(world.driver.looks).toBe(1)
+    // A sleeping device runs no process, so an end needs no poll of it either.
+    expect(await world.prove()).toEqual({ isTerminated: true, tookMs: 0 })
+    expect(world.driver.samples).toBe(1)
     world.driver.power = 'awake'
     world.driver.shows(ready([77]))
     await world.time.run(3 * AGAIN_MS)
-    expect([world.driver.looks, world.driver.rests]).toEqual([4, 1])
+    expect([world.driver.samples, world.driver.rests]).toEqual([4, 1])
   })
 })

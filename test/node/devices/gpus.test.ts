@@ -1,5 +1,5 @@
 /**
- * What a machine offers of its GPUs after each look, with leases, the owner's programs and quarantine, in virtual time.
+ * What a machine offers of its GPUs after each poll, with leases, the owner's programs and quarantine, in virtual time.
  */
 
 import { describe, expect, it } from 'vitest'
@@ -13,7 +13,7 @@ import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
 import type { OfferRecord } from '../../../src/task/index.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
-import { memory, played, process, ready } from './played-look.ts'
+import { memory, played, process, ready } from './fake-sample.ts'
 
 const HOUR_MS = 3_600_000
 const OURS = 100
@@ -62,13 +62,13 @@ class Machine {
     return this.gpus
   }
 
-  look(...devices: readonly Partial<Device>[]): void {
+  sample(...devices: readonly Partial<Device>[]): void {
     this.gpus.observe(ready(devices.map((more, index) => played(index, more))), 'nvidia')
   }
 
   async after(ms: number, ...devices: readonly Partial<Device>[]): Promise<void> {
     await this.time.run(ms)
-    this.look(...devices)
+    this.sample(...devices)
   }
 
   /** State, reason and holder of each device, without the absent ones. */
@@ -109,7 +109,7 @@ const offer = (task: number, resources?: Resources): OfferRecord => ({
 describe('a machine with 2 GPUs', () => {
   it('offers both, in the order of their uuids, with what is free on them', () => {
     const machine = new Machine()
-    machine.look({ uuid: { value: 'GPU-b' }, memory: memory(24_576, 1000) }, { uuid: { value: 'GPU-a' } })
+    machine.sample({ uuid: { value: 'GPU-b' }, memory: memory(24_576, 1000) }, { uuid: { value: 'GPU-a' } })
     expect(machine.gpus.facts.gpus).toMatchObject([
       { uuid: 'GPU-a', state: 'free', memoryMib: 24_576, freeMib: 24_476 },
       { uuid: 'GPU-b', state: 'free', freeMib: 23_576 },
@@ -119,14 +119,14 @@ describe('a machine with 2 GPUs', () => {
 
   it('one of them lost by its driver, one unreadable: neither is offered, and both are when they are back', () => {
     const machine = new Machine()
-    machine.look(
+    machine.sample(
       { processes: { missing: 'lost', reason: 'GPU is lost (15)' } },
       { processes: { missing: 'failed', reason: 'Unknown Error (999)' } },
     )
     expect(machine.offers).toEqual(['withheld gpu_lost', 'withheld gpu_unreadable'])
-    machine.look({}, {})
+    machine.sample({}, {})
     expect(machine.offers).toEqual(['free', 'free'])
-    machine.look({})
+    machine.sample({})
     expect(machine.offers).toEqual(['free'])
     // One change each: found, back, unplugged.
     expect(machine.changes).toBe(3)
@@ -134,7 +134,7 @@ describe('a machine with 2 GPUs', () => {
 
   it('whose driver falls silent offers none, and none either when the driver is gone', () => {
     const machine = new Machine()
-    machine.look({}, {})
+    machine.sample({}, {})
     machine.gpus.observe({ state: 'silent', reason: 'no answer within 10000 ms' }, 'nvidia')
     expect(machine.offers).toEqual(['withheld gpu_driver_silent', 'withheld gpu_driver_silent'])
     machine.gpus.observe({ state: 'absent', reason: 'no driver is loaded' }, 'nvidia')
@@ -147,7 +147,7 @@ describe('a machine with 2 GPUs', () => {
       pci: { value: { address, id: '10de:2684' } },
       nvlinks: { value: ends },
     })
-    machine.look(at('1', '2'), at('2', '1'), at('3'), at('4', 'switch'), at('5', 'switch'), at('6', '9'))
+    machine.sample(at('1', '2'), at('2', '1'), at('3'), at('4', 'switch'), at('5', 'switch'), at('6', '9'))
     const groups = machine.gpus.facts.gpus.map(({ nvlinkGroup }) => nvlinkGroup)
     expect(groups).toEqual([0, 0, undefined, 1, 1, undefined])
   })
@@ -159,7 +159,7 @@ describe('a machine with 2 GPUs', () => {
       ...{ memory: memory(5000, 0), processes: { value: [] } },
     })
     const mig = { value: { isEnabled: true, instances: [part('MIG-a'), part('MIG-b')] } } as const
-    machine.look({ mig }, {})
+    machine.sample({ mig }, {})
     const uuids = machine.gpus.facts.gpus.map(({ uuid }) => uuid)
     expect(uuids).toEqual(['GPU-1', 'MIG-a', 'MIG-b'])
     // CUDA shows a program one part and nothing besides.
@@ -167,7 +167,7 @@ describe('a machine with 2 GPUs', () => {
     expect(machine.take(1, { gpus: 1, min_vram_mib: 4000 })).toBeUndefined()
     expect(machine.sees(1)).toBe('MIG-a')
     machine.giveBack(1)
-    machine.look({ mig, xids: { value: [79] } }, {})
+    machine.sample({ mig, xids: { value: [79] } }, {})
     expect(machine.offers).toEqual([
       'free',
       'quarantined gpu_critical_error',
@@ -186,7 +186,7 @@ it('without NVIDIA GPUs no variable hides those of AMD, but one does until the d
 describe('a task that needs GPUs', () => {
   it('gets them for itself, sees them and no others, and gives them back', () => {
     const machine = new Machine()
-    machine.look({}, {}, {})
+    machine.sample({}, {}, {})
     expect(machine.take(1, { gpus: 2 })).toBeUndefined()
     expect(machine.sees(1)).toBe('GPU-0,GPU-1')
     expect(machine.offers).toEqual(['leased gpu_leased 1', 'leased gpu_leased 1', 'free'])
@@ -200,7 +200,7 @@ describe('a task that needs GPUs', () => {
 
   it('and shares: others that share come to the same one, as far as the memory goes that each was promised', () => {
     const machine = new Machine()
-    machine.look({}, {})
+    machine.sample({}, {})
     const half = { gpus: 1, min_vram_mib: 12_000, share_gpu: true }
     for (const task of [1, 2]) expect(machine.take(task, half)).toBeUndefined()
     expect([machine.sees(1), machine.sees(2)]).toEqual(['GPU-0', 'GPU-0'])
@@ -213,17 +213,17 @@ describe('a task that needs GPUs', () => {
   it('with more memory than is free: refused, and let in when it is', () => {
     const machine = new Machine()
     const ofThisProgram = { processes: { value: [process(NODE, 19_900, 'node')] } }
-    machine.look({ memory: memory(24_576, 20_000), ...ofThisProgram })
+    machine.sample({ memory: memory(24_576, 20_000), ...ofThisProgram })
     expect(machine.take(1, { gpus: 1, min_vram_mib: 10_000 })).toBe('gpu_memory_taken')
-    machine.look({})
+    machine.sample({})
     expect(machine.take(1, { gpus: 1, min_vram_mib: 10_000 })).toBeUndefined()
   })
 
   it('after a restart of the node: not on a device on which the driver still lists a process that has ended', () => {
     const machine = new Machine()
-    machine.look({ processes: { value: [process(GONE, 500, 'python3')] } })
+    machine.sample({ processes: { value: [process(GONE, 500, 'python3')] } })
     expect(machine.offers).toEqual(['withheld gpu_not_quiet 200 python3'])
-    machine.look({})
+    machine.sample({})
     expect(machine.offers).toEqual(['free'])
   })
 })
@@ -231,7 +231,7 @@ describe('a task that needs GPUs', () => {
 describe('the owner of a machine', () => {
   it('computes on a GPU: it gets no new task, and is back a while after the program has gone', async () => {
     const machine = new Machine()
-    machine.look({ processes: { value: [process(4242, 300, 'blender')] } }, {})
+    machine.sample({ processes: { value: [process(4242, 300, 'blender')] } }, {})
     expect(machine.offers).toEqual(['foreign gpu_foreign_use 4242 blender', 'free'])
     expect(machine.take(1, { gpus: 2 })).toBe('gpu_foreign_use')
     await machine.after(5000, {}, {})
@@ -247,9 +247,9 @@ describe('the owner of a machine', () => {
   it('comes to a GPU that a task has: the task may finish, or is told to leave after a while', async () => {
     const machine = new Machine()
     const game = { graphics: { value: [process(79, 8000, 'game')] } }
-    machine.look({})
+    machine.sample({})
     machine.take(1, { gpus: 1 })
-    machine.look(game)
+    machine.sample(game)
     await machine.after(59_000, game)
     expect([machine.offers, machine.yielded]).toEqual([['leased gpu_leased 1'], []])
     await machine.after(1000, game)
@@ -261,31 +261,31 @@ describe('the owner of a machine', () => {
   it('has a desktop: it draws with little memory, and only a game takes the GPU', () => {
     const machine = new Machine()
     const desktop = [process(77, 400, 'Xorg'), process(78, 900, 'firefox')]
-    machine.look({ graphics: { value: desktop } })
+    machine.sample({ graphics: { value: desktop } })
     expect(machine.offers).toEqual(['free'])
-    machine.look({ graphics: { value: [...desktop, process(79, 8000, 'game')] } })
+    machine.sample({ graphics: { value: [...desktop, process(79, 8000, 'game')] } })
     expect(machine.offers).toEqual(['foreign gpu_foreign_use 79 game'])
   })
 
   it('has a driver that names nobody: much memory in use says as much, unless a task has it', () => {
     const machine = new Machine()
     const processes = { missing: 'unsupported', reason: 'Not Supported (3)' } as const
-    machine.look({ processes, memory: memory(24_576, 1000) })
+    machine.sample({ processes, memory: memory(24_576, 1000) })
     expect(machine.take(1, { gpus: 1 })).toBeUndefined()
-    machine.look({ processes, memory: memory(24_576, 9000) })
+    machine.sample({ processes, memory: memory(24_576, 9000) })
     expect(machine.offers).toEqual(['leased gpu_leased 1'])
     machine.giveBack(1)
-    machine.look({ processes, memory: memory(24_576, 9000) })
+    machine.sample({ processes, memory: memory(24_576, 9000) })
     expect(machine.offers).toEqual(['foreign gpu_foreign_use a program that the driver does not name'])
   })
 
   it('computes outside of the container of this node: memory that no listed program has says as much', () => {
     const machine = new Machine()
     const desktop = { graphics: { value: [process(77, 900, 'Xorg')] } }
-    machine.look({ ...desktop, memory: memory(24_576, 2000) }, { memory: memory(81_920, 2048) })
+    machine.sample({ ...desktop, memory: memory(24_576, 2000) }, { memory: memory(81_920, 2048) })
     // Memory that a driver keeps for itself belongs to no program.
     expect(machine.offers).toEqual(['free', 'free'])
-    machine.look({ ...desktop, memory: memory(24_576, 9000) }, { memory: memory(81_920, 9000) })
+    machine.sample({ ...desktop, memory: memory(24_576, 9000) }, { memory: memory(81_920, 9000) })
     const unnamed = 'foreign gpu_foreign_use a program that the driver does not name'
     expect(machine.offers).toEqual([unnamed, unnamed])
   })
@@ -293,7 +293,7 @@ describe('the owner of a machine', () => {
   it('has a GPU without memory of its own: what the system uses of it is no program on the GPU', () => {
     const machine = new Machine()
     const value = { totalBytes: 120 * 2 ** 30, usedBytes: 20 * 2 ** 30, isSystems: true } as const
-    machine.look({ memory: { value } })
+    machine.sample({ memory: { value } })
     expect(machine.gpus.facts.gpus).toMatchObject([
       { state: 'free', memoryMib: 120 * 1024, freeMib: 100 * 1024, isSystemMemory: true },
     ])
@@ -302,14 +302,14 @@ describe('the owner of a machine', () => {
 
   it('is not the program that the node is part of, nor a task that has the device; one that took it without is as good', () => {
     const machine = new Machine()
-    machine.look({ processes: { value: [process(NODE, 300, 'node')] } })
+    machine.sample({ processes: { value: [process(NODE, 300, 'node')] } })
     expect(machine.offers).toEqual(['free'])
     machine.take(1, { gpus: 1 })
     const busy = { processes: { value: [process(OURS, 300, 'python3')] } }
-    machine.look(busy)
+    machine.sample(busy)
     expect(machine.offers).toEqual(['leased gpu_leased 1'])
     machine.giveBack(1)
-    machine.look(busy)
+    machine.sample(busy)
     expect(machine.offers).toEqual(['foreign gpu_foreign_use 100 python3'])
   })
 })
@@ -321,7 +321,7 @@ describe('evidence against a GPU', () => {
 
   it('memory errors: an hour of quarantine, an hour of probation, then it is as before', async () => {
     const machine = new Machine()
-    machine.look(errors(2))
+    machine.sample(errors(2))
     expect(machine.offers).toEqual(['quarantined gpu_memory_errors'])
     expect(machine.take(1, { gpus: 1 })).toBe('gpu_quarantined')
     // The same errors are seen again and again, and count once.
@@ -332,14 +332,14 @@ describe('evidence against a GPU', () => {
     await machine.after(HOUR_MS, errors(2))
     expect(machine.offers).toEqual(['free'])
     // The driver was loaded again and counts from 0.
-    machine.look(errors(0))
-    machine.look(errors(1))
+    machine.sample(errors(0))
+    machine.sample(errors(1))
     expect(machine.offers).toEqual(['quarantined gpu_memory_errors'])
   })
 
   it('again while it is on probation: it is away for twice as long', async () => {
     const machine = new Machine()
-    machine.look(errors(1))
+    machine.sample(errors(1))
     await machine.after(1.5 * HOUR_MS, errors(2))
     expect(machine.offers).toEqual(['quarantined gpu_memory_errors'])
     await machine.after(1.5 * HOUR_MS, errors(2))
@@ -350,9 +350,9 @@ describe('evidence against a GPU', () => {
 
   it('critical errors of the hardware count, and those of programs do not', () => {
     const machine = new Machine()
-    machine.look({ xids: { value: [13, 31, 43, 45, 160] } })
+    machine.sample({ xids: { value: [13, 31, 43, 45, 160] } })
     expect(machine.offers).toEqual(['free'])
-    machine.look({ xids: { value: [31, 79] } })
+    machine.sample({ xids: { value: [31, 79] } })
     expect(machine.gpus.facts.gpus[0]).toMatchObject({
       state: 'quarantined',
       evidence: [{ reason: 'gpu_critical_error', detail: 'Xid 79' }],
@@ -362,7 +362,7 @@ describe('evidence against a GPU', () => {
   it('a brake that the hardware pulls counts when it holds for a minute', async () => {
     const machine = new Machine()
     const hot = { slowdowns: { value: ['hardware_thermal'] }, temperatureC: { value: 94 } } as const
-    machine.look(hot)
+    machine.sample(hot)
     await machine.after(59_000, hot)
     expect(machine.offers).toEqual(['free'])
     await machine.after(1000, {})
@@ -377,7 +377,7 @@ describe('evidence against a GPU', () => {
   it('a task that it did not let go of: probation the first time, quarantine the second', () => {
     const machine = new Machine()
     const finding: Finding = { uuid: 'GPU-0', reason: 'gpu_not_quiet', detail: 'pid 4242' }
-    machine.look({})
+    machine.sample({})
     machine.gpus.heldChanged(finding)
     expect(machine.offers).toEqual(['probation'])
     machine.gpus.heldChanged(finding)
@@ -386,14 +386,14 @@ describe('evidence against a GPU', () => {
 
   it('is kept over restarts, and a person can end it: then the same errors count no more', () => {
     const machine = new Machine()
-    machine.look(errors(2))
+    machine.sample(errors(2))
     machine.begin()
-    machine.look(errors(2))
+    machine.sample(errors(2))
     expect(machine.offers).toEqual(['quarantined gpu_memory_errors'])
     expect(() => machine.gpus.release('GPU-1')).toThrow('"GPU-1"')
     expect(machine.gpus.release('GPU')).toMatchObject({ uuid: 'GPU-0', state: 'free' })
     machine.begin()
-    machine.look(errors(2))
+    machine.sample(errors(2))
     expect(machine.offers).toEqual(['free'])
   })
 
@@ -401,9 +401,9 @@ describe('evidence against a GPU', () => {
     const machine = new Machine()
     const { wall } = machine.time
     machine.time.wall = () => (wall.call(machine.time) + 3650 * 24 * HOUR_MS) as ReturnType<typeof wall>
-    machine.look(errors(2))
+    machine.sample(errors(2))
     machine.time.wall = wall
-    machine.look(errors(2))
+    machine.sample(errors(2))
     expect(machine.offers).toEqual(['free'])
   })
 })
@@ -422,18 +422,18 @@ describe('AMD beside NVIDIA', () => {
 
   it('a silent driver withholds only its own GPUs', () => {
     const machine = new Machine()
-    machine.look({})
+    machine.sample({})
     machine.gpus.observe(ready([amd(0)]), 'amd')
     machine.gpus.observe({ state: 'silent', reason: 'hangs' }, 'nvidia')
     expect(machine.offers).toEqual(['withheld gpu_driver_silent', 'free'])
-    machine.look({})
+    machine.sample({})
     machine.gpus.observe({ state: 'silent', reason: 'hangs' }, 'amd')
     expect(machine.offers).toEqual(['free', 'withheld gpu_driver_silent'])
   })
 
   it('a task sees no GPU of the other kind, and one without a kind never gets an AMD GPU', () => {
     const machine = new Machine()
-    machine.look({})
+    machine.sample({})
     machine.gpus.observe(ready([amd(0)]), 'amd')
     const [first, second, third] = [
       offer(1, { gpus: 1 }),

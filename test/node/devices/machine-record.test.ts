@@ -2,12 +2,12 @@
 import { describe, expect, it } from 'vitest'
 import { configFor } from '../../../simulations/scenarios/parts.ts'
 import { conform, encode, LIMITS, unixMs } from '../../../src/base/index.ts'
-import type { DriverLook, SystemGpu } from '../../../src/gpu/index.ts'
+import type { DriverSample, SystemGpu } from '../../../src/gpu/index.ts'
 import { type NodeRecord, nodeRecordSchema } from '../../../src/membership/node-record.ts'
 import type { NodeConfig } from '../../../src/node/config/index.ts'
 import { MachineRecord } from '../../../src/node/devices/machine-record.ts'
 import type { OfferedGpu } from '../../../src/node/devices/offered-gpus.ts'
-import { played, ready } from './played-look.ts'
+import { played, ready } from './fake-sample.ts'
 
 const NOW = unixMs(1000)
 
@@ -29,13 +29,13 @@ const gpu = (index: number, more: Partial<OfferedGpu> = {}): OfferedGpu => ({
 function told(
   gpus: readonly OfferedGpu[],
   config: Partial<NodeConfig> = {},
-  more: { look?: DriverLook; others?: readonly SystemGpu[] } = {},
+  more: { sample?: DriverSample; others?: readonly SystemGpu[] } = {},
 ): Partial<NodeRecord> {
-  const facts = { gpus, look: ready([]), others: [], ...more }
+  const facts = { gpus, sample: ready([]), others: [], ...more }
   return new MachineRecord({ ...configFor('lan'), ...config }).fields(facts, NOW)
 }
 
-const ABSENT: DriverLook = { state: 'absent', reason: 'no driver is loaded' }
+const ABSENT: DriverSample = { state: 'absent', reason: 'no driver is loaded' }
 
 describe('the record of a machine', () => {
   it('with GPUs counts those that there are, that are sound, and that a new task can have', () => {
@@ -63,7 +63,7 @@ describe('the record of a machine', () => {
 
   it('without GPUs has none, whatever its owner says', () => {
     const claims = { advertiseGpu: true, advertiseVulkan: true, deviceClass: 'workstation' }
-    const record = told([], claims, { look: ABSENT })
+    const record = told([], claims, { sample: ABSENT })
     expect(record).toMatchObject({
       gpu_total_count: 0,
       gpu_allocatable_count: 0,
@@ -76,7 +76,7 @@ describe('the record of a machine', () => {
   })
 
   it('says nothing of GPUs where there is none and nobody claims one', () => {
-    const names = Object.keys(told([], {}, { look: ABSENT }))
+    const names = Object.keys(told([], {}, { sample: ABSENT }))
     expect(names.toSorted()).toEqual(['capabilities', 'host_triple', 'memory_free_bytes'])
   })
 
@@ -91,7 +91,7 @@ describe('the record of a machine', () => {
       ...{ layer: 'drm', id: '0000:03:00.0', name: 'AMD' },
       memoryMib: 16_384,
     }
-    const record = told([], {}, { look: ABSENT, others: [amd] })
+    const record = told([], {}, { sample: ABSENT, others: [amd] })
     expect(record).toMatchObject({
       gpu_total_count: 1,
       gpu_allocatable_count: 0,
@@ -100,9 +100,9 @@ describe('the record of a machine', () => {
   })
 
   it('whose driver hangs names the probe that failed', () => {
-    const look: DriverLook = { state: 'silent', reason: 'no answer within 10000 ms' }
+    const sample: DriverSample = { state: 'silent', reason: 'no answer within 10000 ms' }
     const silent = { state: 'withheld', reason: 'gpu_driver_silent' } as const
-    expect(told([gpu(0, silent)], {}, { look })).toMatchObject({
+    expect(told([gpu(0, silent)], {}, { sample })).toMatchObject({
       gpu_readiness_ok: false,
       gpu_readiness_reason: 'no answer within 10000 ms',
       probe_failures: ['nvml: silent'],
@@ -113,7 +113,7 @@ describe('the record of a machine', () => {
   it('does not follow every MiB: memory that wavers is told once', () => {
     const record = new MachineRecord(configFor('lan'))
     const free = (freeMib: number): number | undefined => {
-      const facts = { gpus: [gpu(0, { freeMib })], look: ready([]), others: [] }
+      const facts = { gpus: [gpu(0, { freeMib })], sample: ready([]), others: [] }
       const fields: Partial<NodeRecord> = record.fields(facts, NOW)
       return fields.gpu_free_mib?.[0]
     }

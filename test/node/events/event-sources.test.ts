@@ -57,7 +57,7 @@ describe('the authority', () => {
       [undefined, 3],
       [B, 4],
     ] as const)
-      for (let look = 0; look < 3; look += 1) from.authorityObserved(status(leader, term, ONE))
+      for (let poll = 0; poll < 3; poll += 1) from.authorityObserved(status(leader, term, ONE))
     expect(events.filter(({ type }) => type !== 'authority:voters_changed')).toEqual(
       [
         { type: 'authority:leader_known', node: 'node-a', detail: { term: 1, was: undefined } },

@@ -19,7 +19,7 @@ import { type Identity, issueCredential, parseInvite, SigningKey } from '../../.
 import { scopeIdOfRoot } from '../../../src/node/identity/scope.ts'
 import { peerIdOfPublicKey } from '../../../src/node/identity/signing-key.ts'
 import { Enrolment } from '../../../src/node/joining/enrolment.ts'
-import { RosterBook } from '../../../src/node/members/roster-book.ts'
+import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { rosterFacts } from '../../../src/node/open-node.ts'
 import { TestClock } from '../identity/fixtures.ts'
 
@@ -28,7 +28,7 @@ const DAY = 24 * 60 * MINUTE
 
 interface Host {
   readonly identity: Identity
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly enrolment: Enrolment
 }
 
@@ -60,7 +60,7 @@ class Mesh {
 
   /** As the leader does it. */
   async execute(command: AuthorityCommand, requester: PeerId) {
-    if (command.type === 'roster.admit') this.desk.book.checkAdmission(command.entry)
+    if (command.type === 'roster.admit') this.desk.registry.checkAdmission(command.entry)
     if (command.type === 'invite.create' && command.admits !== undefined) this.enableOwnKeys()
     const answer = this.apply(command, requester)
     if (!answer.ok) throw new CodedError(answer.code as 'enrol.invite_used', answer.details)
@@ -71,7 +71,7 @@ class Mesh {
     if (this.hasOld) throw new CodedError('authority.feature_off', { feature: 'own_keys', nodes: 'nas' })
     if (this.machine.features().length > 0) return
     this.apply({ type: 'feature.enable', feature: 'own_keys' })
-    for (const { book } of this.hosts) book.endRootKey()
+    for (const { registry } of this.hosts) registry.endRootKey()
   }
 
   /** What `populi join` does, and then the start of the new node. */
@@ -97,25 +97,25 @@ class Mesh {
     const data = encodeProposal({ requester, atUnixMs: clock.wall(), command })
     const { answer, events } = machine.apply(logIndex(machine.appliedIndex + 1), term(1), data)
     for (const event of events)
-      if (event.type === 'peer-admitted') for (const { book } of this.hosts) book.add([event.entry])
+      if (event.type === 'peer-admitted') for (const { registry } of this.hosts) registry.add([event.entry])
     return answer
   }
 
   private addHost(identity: Identity, roster: readonly RosterEntry[]): Host {
     const { machine, clock } = this
-    const book = new RosterBook({
+    const registry = new MemberRegistry({
       verify: (entry) => rosterFacts(identity, entry),
       save: () => Promise.resolve(),
       logger: silentLogger,
     })
-    book.add(roster)
-    if (machine.features().length > 0) book.endRootKey()
+    registry.add(roster)
+    if (machine.features().length > 0) registry.endRootKey()
     const enrolment = new Enrolment({
       identity,
       heldRootKey: () => (this.hosts[0]?.identity === identity ? this.rootKey : undefined),
       authority: { execute: (command: AuthorityCommand) => this.execute(command, identity.peerId) },
       driver: { machine },
-      book,
+      registry,
       members: () => [],
       isRetired: () => false,
       isOut: () => false,
@@ -127,14 +127,15 @@ class Mesh {
       authorityNow: () => clock.wall(),
       logger: silentLogger,
     } as unknown as ConstructorParameters<typeof Enrolment>[0])
-    const host = { identity, book, enrolment }
+    const host = { identity, registry, enrolment }
     this.hosts.push(host)
     return host
   }
 }
 
 const ttlMs = 15 * MINUTE
-const rolesAt = ({ book }: Host) => book.list().map(({ nodeId: name, peer }) => [name, book.roleOf(peer)])
+const rolesAt = ({ registry }: Host) =>
+  registry.list().map(({ nodeId: name, peer }) => [name, registry.roleOf(peer)])
 
 test('a machine that never had a vote or the root key admits another one, and every machine accepts it', async () => {
   const mesh = new Mesh()
@@ -155,16 +156,16 @@ test('the invite decides about role and duration, and the machine is out everywh
   mesh.clock.wallMs += 10 * MINUTE
   const box = await mesh.join(mesh.desk, invite, 'box')
   const { peerId } = box.identity
-  const { book } = mesh.desk
-  expect([book.roleOf(peerId), book.endOf(peerId)]).toEqual(['worker', mesh.clock.wallMs + 7 * DAY])
+  const { registry } = mesh.desk
+  expect([registry.roleOf(peerId), registry.endOf(peerId)]).toEqual(['worker', mesh.clock.wallMs + 7 * DAY])
   const gone: PeerId[] = []
-  book.onGone((peers) => gone.push(...peers))
+  registry.onGone((peers) => gone.push(...peers))
   for (const ms of [7 * DAY - 1, 1]) {
-    expect([book.isAdmitted(peerId), gone]).toEqual([true, []])
+    expect([registry.isAdmitted(peerId), gone]).toEqual([true, []])
     mesh.clock.wallMs += ms
-    book.endTimes(mesh.clock.wall(), mesh.desk.identity.peerId)
+    registry.endTimes(mesh.clock.wall(), mesh.desk.identity.peerId)
   }
-  expect([book.isAdmitted(peerId), book.hasEnded(peerId), gone]).toEqual([false, true, [peerId]])
+  expect([registry.isAdmitted(peerId), registry.hasEnded(peerId), gone]).toEqual([false, true, [peerId]])
 })
 
 test('what a worker signs counts nowhere', async () => {
@@ -172,22 +173,22 @@ test('what a worker signs counts nowhere', async () => {
   const { invite } = await mesh.desk.enrolment.invite({ ttlMs, role: 'worker' })
   const box = await mesh.join(mesh.desk, invite, 'box')
   const entry = forgedBy(box.identity, mesh.clock.wallMs)
-  expect(() => mesh.desk.book.checkAdmission(entry)).toThrow('a machine that is no admin has signed it')
-  mesh.desk.book.add([entry], box.identity.peerId)
-  expect(mesh.desk.book.isKnown(entry.peer)).toBe(false)
+  expect(() => mesh.desk.registry.checkAdmission(entry)).toThrow('a machine that is no admin has signed it')
+  mesh.desk.registry.add([entry], box.identity.peerId)
+  expect(mesh.desk.registry.isKnown(entry.peer)).toBe(false)
 })
 
 test('a stolen root key is worth nothing when the mesh has own keys, whoever brings what it has signed', async () => {
   const mesh = new Mesh(true)
   const nas = await mesh.join(mesh.desk, (await mesh.desk.enrolment.invite({ ttlMs })).invite, 'nas')
   const [early, late] = [forgedBy(mesh.rootKey, mesh.clock.wallMs), forgedBy(mesh.rootKey, mesh.clock.wallMs)]
-  mesh.desk.book.add([early], nas.identity.peerId)
-  expect(mesh.desk.book.isAdmitted(early.peer)).toBe(true)
+  mesh.desk.registry.add([early], nas.identity.peerId)
+  expect(mesh.desk.registry.isAdmitted(early.peer)).toBe(true)
   mesh.hasOld = false
   mesh.enableOwnKeys()
-  mesh.desk.book.add([late], nas.identity.peerId)
-  expect([early, late].map(({ peer }) => mesh.desk.book.isKnown(peer))).toEqual([false, false])
-  expect(() => mesh.desk.book.checkAdmission(late)).toThrow('the former root key has signed it')
+  mesh.desk.registry.add([late], nas.identity.peerId)
+  expect([early, late].map(({ peer }) => mesh.desk.registry.isKnown(peer))).toEqual([false, false])
+  expect(() => mesh.desk.registry.checkAdmission(late)).toThrow('the former root key has signed it')
   expect(rolesAt(mesh.desk)).toEqual([
     ['desk', 'admin'],
     ['nas', 'admin'],
@@ -199,7 +200,7 @@ test('while a machine of version 0.1 belongs to the mesh, the root key admits, a
   const { invite } = await mesh.desk.enrolment.invite({ ttlMs })
   expect(invite).toMatch(/^populi1\./)
   const nas = await mesh.join(mesh.desk, invite, 'nas', [])
-  expect(nas.book.roleOf(nas.identity.peerId)).toBe('admin')
+  expect(nas.registry.roleOf(nas.identity.peerId)).toBe('admin')
   for (const wish of [{ role: 'worker' as const }, { role: 'admin' as const }, { forMs: DAY }])
     await expect(mesh.desk.enrolment.invite({ ttlMs, ...wish })).rejects.toMatchObject({
       code: 'authority.feature_off',

@@ -14,7 +14,7 @@ function release(members: ReturnType<Init['members']>, retired: readonly string[
   const execute = vi.fn()
   const everyone = () => ['desk', 'nas', 'attic'].map((nodeId) => ({ peer: nodeId, nodeId }))
   const init = {
-    book: { everyone },
+    registry: { everyone },
     authority: { execute },
     members: () => members,
     isRetired: (peer: PeerId) => retired.includes(peer),

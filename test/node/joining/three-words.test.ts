@@ -44,7 +44,7 @@ async function desk(urls = ['http://192.168.1.4:9847', 'http://127.0.0.1:9847'])
     clock,
     scheduler: new SystemScheduler(),
     urls: () => urls,
-    standing: () => invite,
+    inviteState: () => invite,
     answerSearches: async ({ name }) => {
       searched.push(name)
       return () => void searched.splice(searched.indexOf(name), 1)

@@ -5,10 +5,10 @@ import { MEMBERSHIP_PRESETS } from '../../../src/membership/index.ts'
 import { MeshNetwork, peerIdOfSeed } from '../../../src/net/index.ts'
 import type { NetSettings } from '../../../src/net/settings.ts'
 import { recordSigner, SigningKey } from '../../../src/node/identity/index.ts'
-import { AddressBook } from '../../../src/node/members/address-book.ts'
+import { AddressTable } from '../../../src/node/members/address-table.ts'
 import { LinkWatch } from '../../../src/node/members/link-watch.ts'
+import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { MembershipDriver } from '../../../src/node/members/membership-driver.ts'
-import { RosterBook } from '../../../src/node/members/roster-book.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 import type { MetaStore } from '../../../src/store/index.ts'
 import { SCOPE, seeds, WAIT } from '../../net/support.ts'
@@ -29,17 +29,21 @@ const forgetful = (): MetaStore =>
 class Host {
   readonly network: MeshNetwork
   readonly membership: MembershipDriver
-  readonly addresses: AddressBook
+  readonly addresses: AddressTable
 
   constructor(which: number, listen: string, life: number, settings: Partial<NetSettings> = {}) {
     const seed = KEYS[which] ?? new Uint8Array(32)
     const [clock, scheduler, logger] = [new SystemClock(), new SystemScheduler(), silentLogger]
-    const book = new RosterBook({ verify: () => ({ role: 'admin' }), save: () => Promise.resolve(), logger })
+    const registry = new MemberRegistry({
+      verify: () => ({ role: 'admin' }),
+      save: () => Promise.resolve(),
+      logger,
+    })
     const network = new MeshNetwork({
       privateKeySeed: seed,
       scopeId: SCOPE,
       listen: [listen],
-      isAdmitted: (peer) => book.isAdmitted(peer),
+      isAdmitted: (peer) => registry.isAdmitted(peer),
       logger,
       random: new Random(which),
       clock,
@@ -47,11 +51,11 @@ class Host {
     })
     for (const protocol of ['raft', 'snapshot', 'rpc', 'task'] as const)
       network.onMessage(protocol, () => undefined)
-    const addresses = new AddressBook({ meta: forgetful(), roster: book, logger })
+    const addresses = new AddressTable({ meta: forgetful(), roster: registry, logger })
     addresses.onChanged(() =>
       network.setPeers(PEERS.map((peer) => ({ peer, addresses: addresses.addressesOf(peer) }))),
     )
-    book.add(
+    registry.add(
       PEERS.map((peer, at) => ({
         peer,
         nodeId: NAMES[at] ?? ('' as NodeId),
@@ -63,17 +67,17 @@ class Host {
     const events = { record: () => undefined }
     this.membership = new MembershipDriver({
       transport: network,
-      book,
+      registry,
       clock,
       scheduler,
       random: new Random(which),
       logger,
       life,
-      keepLife: () => Promise.resolve(),
+      keepGeneration: () => Promise.resolve(),
       options: MEMBERSHIP_PRESETS.local,
       authorityNow: () => clock.wall(),
       signer: recordSigner(SigningKey.fromSeed(seed)),
-      links: new LinkWatch({ transport: network, nameOf: (peer) => book.nodeIdOf(peer), events, logger }),
+      links: new LinkWatch({ transport: network, nameOf: (peer) => registry.nodeIdOf(peer), events, logger }),
       ownRecord: () => ({
         id: NAMES[which] ?? '',
         capabilities: {},
@@ -133,7 +137,7 @@ test.each([
       for (const host of [desk, attic, laptop]) expect(host.network.connectedPeers()).toHaveLength(2)
     }, WAIT)
 
-    // The power fails, without a goodbye. The laptop comes back elsewhere, without an address book, and is told the
+    // The power fails, without a goodbye. The laptop comes back elsewhere, without an address table, and is told the
     // address of the attic.
     await laptop.network.stop()
     await vi.waitFor(() => expect([desk.sees(LAPTOP), attic.sees(LAPTOP)]).toEqual(['dead', 'dead']), WAIT)

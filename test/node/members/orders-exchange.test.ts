@@ -11,11 +11,11 @@ import {
   silentLogger,
   unixMs,
 } from '../../../src/base/index.ts'
-import { OrderBook, readOrder, type SignedOrder } from '../../../src/membership/index.ts'
+import { OrderTable, readOrder, type SignedOrder } from '../../../src/membership/index.ts'
 import { LegacySubjects } from '../../../src/node/members/legacy-subjects.ts'
+import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { OrdersDriver } from '../../../src/node/members/orders-driver.ts'
 import { OrdersExchange } from '../../../src/node/members/orders-exchange.ts'
-import { RosterBook } from '../../../src/node/members/roster-book.ts'
 import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
 import { NOW, order } from '../../membership/order-support.ts'
 import { peer } from '../../membership/support.ts'
@@ -30,40 +30,40 @@ const orders = (count: number) =>
     order({ subject: peer([625, 25, 1].map((size) => LETTERS[Math.floor(at / size) % 25]).join('')) }),
   )
 
-/** Two order books that are compared over a connection. */
-function books() {
+/** Two order tables that are compared over a connection. */
+function registries() {
   const line = pair()
-  const [left, right] = [new OrderBook(), new OrderBook()]
-  const takeInto = (book: OrderBook) => (_: PeerId, some: readonly SignedOrder[]) =>
-    some.filter((signed) => book.merge(readOrder(signed)) === 'news').length
+  const [left, right] = [new OrderTable(), new OrderTable()]
+  const takeInto = (registry: OrderTable) => (_: PeerId, some: readonly SignedOrder[]) =>
+    some.filter((signed) => registry.merge(readOrder(signed)) === 'new').length
   const take = { left: takeInto(left), right: takeInto(right) }
   const ours = new OrdersExchange({
     rpc: line.asking,
     transport: line.left,
     logger: silentLogger,
-    book: left,
+    registry: left,
     take: (from, some) => take.left(from, some),
   })
   new OrdersExchange({
     rpc: line.serving,
     transport: line.right,
     logger: silentLogger,
-    book: right,
+    registry: right,
     take: (from, some) => take.right(from, some),
   })
-  return { ...line, books: { left, right }, take, meet: () => ours.meet(B) }
+  return { ...line, registries: { left, right }, take, meet: () => ours.meet(B) }
 }
 
 describe('two nodes that meet', () => {
   it('with the same orders: one question, and nothing more', async () => {
-    const { left, books: both, meet } = books()
-    for (const one of orders(20)) for (const book of [both.left, both.right]) book.merge(one)
+    const { left, registries: both, meet } = registries()
+    for (const one of orders(20)) for (const registry of [both.left, both.right]) registry.merge(one)
     await meet()
     expect(left.sent).toHaveLength(1)
   })
 
   it('each comes to hold what the other has, in several messages when there is much', async () => {
-    const { left, books: both, meet } = books()
+    const { left, registries: both, meet } = registries()
     const all = orders(4 * LIMITS.ordersPerMessageMax + 2)
     for (const [at, one] of all.entries()) (at % 2 === 0 ? both.left : both.right).merge(one)
     await meet()
@@ -74,7 +74,7 @@ describe('two nodes that meet', () => {
   })
 
   it('what is refused is not asked for again in the same meeting', async () => {
-    const { left, books: both, take, meet } = books()
+    const { left, registries: both, take, meet } = registries()
     for (const one of orders(LIMITS.ordersPerMessageMax + 1)) both.right.merge(one)
     take.left = () => 0
     await meet()
@@ -82,7 +82,7 @@ describe('two nodes that meet', () => {
   })
 
   it('a newer version that has orders of another field: the rest is exchanged all the same', async () => {
-    const { books: both, serving, meet } = books()
+    const { registries: both, serving, meet } = registries()
     for (const [at, one] of orders(4).entries()) (at % 2 === 0 ? both.left : both.right).merge(one)
     const rows = () =>
       both.right
@@ -102,7 +102,7 @@ describe('two nodes that meet', () => {
       rpc: asking,
       transport: left,
       logger: silentLogger,
-      book: new OrderBook(),
+      registry: new OrderTable(),
       take: () => 0,
     })
     await exchange.meet(B)
@@ -118,7 +118,7 @@ describe('roster and orders on their way at the same time', () => {
     const line = pair(A, B)
     const saved: number[] = []
     const driver = (self: PeerId, rpc: typeof line.asking, known: readonly PeerId[]) => {
-      const roster = new RosterBook({
+      const roster = new MemberRegistry({
         verify: () => ({ role: 'admin' }),
         save: () => Promise.resolve(),
         logger: silentLogger,
@@ -157,7 +157,7 @@ describe('roster and orders on their way at the same time', () => {
       expect(asking.orders.refused(why)).toBe(0)
 
     asking.roster.add([entryOf(C)])
-    await expect.poll(() => asking.orders.standing(C).isQuarantined).toBe(true)
+    await expect.poll(() => asking.orders.adminState(C).isQuarantined).toBe(true)
     await asking.orders.saved()
     expect(saved).toEqual([1, 1])
   })

@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { CodedError, encode } from '../../../src/base/index.ts'
 import {
+  type AdminState,
+  blockerOf,
   encodeGossip,
   encodeStatement,
   type OrderStatement,
-  obstacleOf,
   type SignedOrder,
-  type Standing,
 } from '../../../src/membership/index.ts'
 import type { NewOrder } from '../../../src/node/members/new-order.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
@@ -15,7 +15,7 @@ import { raw } from '../support/rpc-pair.ts'
 import { peerOf, TEST_CONFIG, VirtualMesh, type VirtualNode } from '../support/virtual-mesh.ts'
 
 const TTL_MS = TEST_CONFIG.leaseTtlMs
-const OPEN: Standing = { isQuarantined: false, isRetired: false, maintenance: undefined }
+const OPEN: AdminState = { isQuarantined: false, isRetired: false, maintenance: undefined }
 
 let mesh: VirtualMesh
 
@@ -61,11 +61,11 @@ async function give(at: string, wanted: NewOrder): Promise<void> {
   if (failure !== undefined) throw failure
 }
 
-const standing = (at: string, of: string) => obstacleOf(mesh.get(at).node.orders.standing(peerOf(of)))
+const adminState = (at: string, of: string) => blockerOf(mesh.get(at).node.orders.adminState(peerOf(of)))
 
 /** Makes the node forget every order. */
 function blind(name: string): void {
-  Object.assign(mesh.get(name).node.orders, { standing: () => OPEN })
+  Object.assign(mesh.get(name).node.orders, { adminState: () => OPEN })
 }
 
 function submit(at: string, argv: readonly string[], on?: string): Submission {
@@ -118,7 +118,7 @@ describe('an order reaches everybody without the authority', () => {
     for (const name of all) await give('a', quarantine(name))
     await mesh.time.run(2000)
     for (const name of few) {
-      expect(all.map((of) => standing(name, of))).toEqual(all.map(() => 'quarantined'))
+      expect(all.map((of) => adminState(name, of))).toEqual(all.map(() => 'quarantined'))
       expect(await finish(submit(name, ['sleep', '10']))).toMatchObject({ state: 'failed', starts: 0 })
     }
     expect((await finish(submit('c', ['sleep', '10'], 'd'))).state).toBe('completed')
@@ -127,7 +127,7 @@ describe('an order reaches everybody without the authority', () => {
     await mesh.time.run(5000)
     const before = most.map((name) => spans(name).length)
     for (const name of most) {
-      expect(standing(name, name)).toBe('quarantined')
+      expect(adminState(name, name)).toBe('quarantined')
       expect(await finish(submit(name, ['sleep', '10']))).toMatchObject({ state: 'failed', starts: 0 })
     }
     expect(most.map((name) => spans(name).length)).toEqual(before)
@@ -139,11 +139,15 @@ describe('an order reaches everybody without the authority', () => {
     cut(['b'], ['d'])
     await give('a', quarantine('d'))
     await mesh.time.run(1000)
-    expect(standing('d', 'd')).toBeUndefined()
+    expect(adminState('d', 'd')).toBeUndefined()
     mesh.link('a', 'b', true)
     await mesh.time.run(1000)
-    expect(['b', 'c'].map((name) => standing(name, 'd'))).toEqual(['quarantined', 'quarantined'])
-    await mesh.time.until('it has come to the end of the row', () => standing('d', 'd') !== undefined, 60_000)
+    expect(['b', 'c'].map((name) => adminState(name, 'd'))).toEqual(['quarantined', 'quarantined'])
+    await mesh.time.until(
+      'it has come to the end of the row',
+      () => adminState('d', 'd') !== undefined,
+      60_000,
+    )
   })
 
   it.each([
@@ -159,7 +163,7 @@ describe('an order reaches everybody without the authority', () => {
     Object.assign(mesh.get('a').node.rpc, rpc)
     await give('a', quarantine('b'))
     await mesh.time.run(100)
-    expect(['b', 'c'].map((name) => standing(name, 'b'))).toEqual(['quarantined', 'quarantined'])
+    expect(['b', 'c'].map((name) => adminState(name, 'b'))).toEqual(['quarantined', 'quarantined'])
   })
 
   it('a node that was off hears of the order when it is back', async () => {
@@ -168,7 +172,7 @@ describe('an order reaches everybody without the authority', () => {
     await give('a', quarantine('c'))
     await mesh.boot('c')
     await mesh.time.run(100)
-    expect(standing('c', 'c')).toBe('quarantined')
+    expect(adminState('c', 'c')).toBe('quarantined')
   })
 
   it('an order that was acknowledged survives the crash of its issuer and of its subject, both alone', async () => {
@@ -180,7 +184,7 @@ describe('an order reaches everybody without the authority', () => {
     cut(['a'], ['b'])
     for (const name of ['a', 'b']) {
       await mesh.boot(name)
-      expect(standing(name, 'b')).toBe('quarantined')
+      expect(adminState(name, 'b')).toBe('quarantined')
     }
   })
 
@@ -196,7 +200,7 @@ describe('an order reaches everybody without the authority', () => {
     expect(one?.says.wallMs).toBe(other?.says.wallMs)
     cut(['a'], ['b', 'c'], true)
     await mesh.time.run(1000)
-    for (const name of ['a', 'b', 'c']) expect(standing(name, 'c')).toBe('quarantined')
+    for (const name of ['a', 'b', 'c']) expect(adminState(name, 'c')).toBe('quarantined')
   })
 
   it('the last word counts: a quarantine is lifted, and the node works again', async () => {
@@ -204,7 +208,7 @@ describe('an order reaches everybody without the authority', () => {
     await give('a', quarantine('b'))
     await give('c', quarantine('b', false))
     await mesh.time.run(100)
-    expect(['a', 'b', 'c'].map((name) => standing(name, 'b'))).toEqual([undefined, undefined, undefined])
+    expect(['a', 'b', 'c'].map((name) => adminState(name, 'b'))).toEqual([undefined, undefined, undefined])
     expect((await finish(submit('a', ['sleep', '10'], 'b'))).state).toBe('completed')
   })
 
@@ -482,7 +486,7 @@ describe('what is no order is refused, counted and told', () => {
     await mesh.time.run(100)
     await tell(captured as SignedOrder)
     expect(mesh.get('a').node.orders.refused('older')).toBe(1)
-    expect(standing('a', 'c')).toBeUndefined()
+    expect(adminState('a', 'c')).toBeUndefined()
   })
 
   it('a node without the role gives none', async () => {
@@ -490,7 +494,7 @@ describe('what is no order is refused, counted and told', () => {
     const refusal = await give('d', quarantine('c')).catch((thrown: unknown) => thrown)
     expect(refusal).toBeInstanceOf(CodedError)
     expect(refusal).toMatchObject({ code: 'role.not_allowed' })
-    expect(standing('d', 'c')).toBeUndefined()
+    expect(adminState('d', 'c')).toBeUndefined()
   })
 
   it('an end in the past is refused at the issuer', async () => {
@@ -502,11 +506,11 @@ describe('what is no order is refused, counted and told', () => {
   it('a clock that is ahead is believed with a warning, and whoever has the right time still has the last word', async () => {
     await start(['a', 'b', 'c'])
     await tell(signed(statement({ wallMs: mesh.time.wall() + 3_600_000 })))
-    expect(standing('a', 'c')).toBe('quarantined')
+    expect(adminState('a', 'c')).toBe('quarantined')
     expect(mesh.get('a').events).toContainEqual(expect.objectContaining({ type: 'admin:order_from_future' }))
     await give('a', quarantine('c', false))
     await mesh.time.run(100)
-    expect(['a', 'b', 'c'].map((name) => standing(name, 'c'))).toEqual([undefined, undefined, undefined])
+    expect(['a', 'b', 'c'].map((name) => adminState(name, 'c'))).toEqual([undefined, undefined, undefined])
   })
 
   /** The node d belongs to the mesh, but its credential does not have the role `admin`. */

@@ -44,7 +44,7 @@ describe.each([2 * HOUR_MS, -2 * HOUR_MS])('3 nodes: the clock of the worker is 
       await orders.give(newOrder(peer, request, wallClocks.nowAt(undefined)))
       await mesh.time.run(15_000)
       const isHeld = () =>
-        mesh.nodes.map(({ node: at }) => at.orders.standing(peer).maintenance !== undefined)
+        mesh.nodes.map(({ node: at }) => at.orders.adminState(peer).maintenance !== undefined)
       expect(isHeld()).toEqual([true, true, true])
       expect(node.orders.says(peer, 'maintenance')).toMatchObject({ on: true })
       await mesh.time.run(6000)

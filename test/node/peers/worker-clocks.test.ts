@@ -94,7 +94,7 @@ describe('a lease for a task', () => {
         events,
         leaseTtlMs: 120_000,
         returns,
-        rollCall: { obstacleOf: async () => undefined },
+        rollCall: { blockerOf: async () => undefined },
         binder: { canBind: () => false, judge: () => undefined },
         scheduler: time,
       }

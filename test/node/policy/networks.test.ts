@@ -12,13 +12,13 @@ function desk(toml: string, flags: ConfigFlags = {}, env: Record<string, string>
   writeFileSync(path, toml)
   const readConfig = () => loadConfig({ dataDir, env, flags, features: [] })
   const config = readConfig()
-  const book = { names: () => ['laptop', 'desk', 'nas'] }
+  const registry = { names: () => ['laptop', 'desk', 'nas'] }
   const identity = { nodeId: 'laptop' }
   const networks = new Networks({
     dataDir,
     config,
     readConfig,
-    book,
+    registry,
     identity,
     apply: async () => undefined,
   } as never)

@@ -33,7 +33,7 @@ import { standInKeys } from '../support/order-keys.ts'
 import { raw } from '../support/rpc-pair.ts'
 import { entryOf, peerOf, VirtualMesh } from '../support/virtual-mesh.ts'
 import { VirtualNetwork, VirtualTransport } from '../support/virtual-network.ts'
-import { Life, VirtualTime } from '../support/virtual-time.ts'
+import { Incarnation, VirtualTime } from '../support/virtual-time.ts'
 
 const NOTHING = new Uint8Array()
 const [DESK, GUEST, ATTIC] = ['desk', 'guest', 'attic'].map(peerOf) as [PeerId, PeerId, PeerId]
@@ -48,7 +48,7 @@ async function deskAndGuest(role: Role) {
   await mesh.time.until('desk leads', () => mesh.get('desk').node.authority.governs)
   mesh.kill('guest')
   mesh.kill('attic')
-  const life = new Life(mesh.time)
+  const life = new Incarnation(mesh.time)
   const transport = new VirtualTransport(GUEST, life, mesh.net)
   const rpc = new Rpc(transport, life, silentLogger)
   transport.setNeighbours([DESK])
@@ -190,10 +190,9 @@ describe.each(ROLES)('%s', (role) => {
   it('sends its streams, announcements and task messages', async () => {
     const time = new VirtualTime()
     const net = new VirtualNetwork(time)
-    const [desk, guest] = [DESK, GUEST].map((peer) => new VirtualTransport(peer, new Life(time), net)) as [
-      VirtualTransport,
-      VirtualTransport,
-    ]
+    const [desk, guest] = [DESK, GUEST].map(
+      (peer) => new VirtualTransport(peer, new Incarnation(time), net),
+    ) as [VirtualTransport, VirtualTransport]
     const rights = new Rights({ self: DESK, roleOf: () => role, nameOf: () => 'guest' })
     const guarded = guardedTransport(desk, rights, silentLogger)
     const heard: string[] = []

@@ -100,19 +100,19 @@ it('a task for the submitter itself fails at once and says why', async () => {
 
 it('a worker hears and obeys admin orders, gives none, and can leave', async () => {
   await start(['desk', 'box', 'shed'])
-  const { node, book, time } = mesh.get('box')
+  const { node, registry, time } = mesh.get('box')
   await mesh
     .get('desk')
     .node.orders.give({ field: 'quarantine', subject: peerOf('box'), on: true, reason: undefined })
   await mesh.time.run(100)
-  expect(node.orders.standing(peerOf('box')).isQuarantined).toBe(true)
+  expect(node.orders.adminState(peerOf('box')).isQuarantined).toBe(true)
   const order = { field: 'expel', subject: peerOf('shed'), on: true, reason: undefined } as const
   await expect(node.orders.give(order)).rejects.toMatchObject({
     code: 'role.not_allowed',
     details: { node: 'box', role: 'worker', needed: 'admin' },
   })
   const identity = { peerId: peerOf('box') } as Identity
-  const parts = { node, book, identity, clock: time, scheduler: time, config: TEST_CONFIG }
+  const parts = { node, registry, identity, clock: time, scheduler: time, config: TEST_CONFIG }
   void new Expelling(parts).expel({ nodes: ['box'] })
   await mesh.time.until('the others know it', () =>
     ['desk', 'shed'].every((name) => mesh.get(name).node.orders.isOut(peerOf('box'))),

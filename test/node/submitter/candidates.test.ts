@@ -47,7 +47,7 @@ function candidateOf(fields: Partial<MemberView> = {}, mesh: Partial<MeshFacts> 
     linkOf: () => undefined,
     runningHere: 7,
     functionsHere: ['add'],
-    standing: () => ({ isQuarantined: false, isRetired: false, maintenance: undefined }),
+    adminState: () => ({ isQuarantined: false, isRetired: false, maintenance: undefined }),
     isOutdated: () => false,
     isSubmitter: () => false,
     hasWorkerRole: () => false,
@@ -101,8 +101,8 @@ describe('a member as placement sees it', () => {
   })
 
   test('a node that says nothing of its room for files has any', () => {
-    expect(candidateOf()?.filesRoomBytes).toBeUndefined()
-    expect(candidateOf({ record: { ...RECORD, files_room_bytes: 0 } })?.filesRoomBytes).toBe(0)
+    expect(candidateOf()?.filesFreeBytes).toBeUndefined()
+    expect(candidateOf({ record: { ...RECORD, files_room_bytes: 0 } })?.filesFreeBytes).toBe(0)
   })
 
   test('this node knows itself better than its record does', () => {

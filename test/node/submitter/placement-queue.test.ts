@@ -140,7 +140,7 @@ describe('5 nodes with GPUs of their own', () => {
     expect(stateOf(waiting)).toEqual(['queued', 'gpu_leased'])
     expect(explained(waiting, 'attic')).toEqual([`GPU-a must be given back by task ${running.task.taskId}`])
     expect(explained(waiting, 'cabin')).toEqual(['GPU-c must be freed by pid 4242 `blender`'])
-    // The task's own use of a GPU is no obstacle for it.
+    // The task's own use of a GPU is no blocker for it.
     expect(explained(running, 'attic')).toEqual([])
 
     plug('attic')
@@ -180,12 +180,12 @@ describe('who waits', () => {
     expect(submissions.map(stateOf)).toEqual(demands.map(() => ['queued', 'gpu_foreign_use']))
     plug('attic', gpu('a'))
     const started: string[] = []
-    const note = (): boolean => {
+    const notice = (): boolean => {
       for (const [at, { task }] of submissions.entries())
         if (task.record.starts > 0 && !started.includes(`${at}`)) started.push(`${at}`)
       return started.length === submissions.length
     }
-    await mesh.time.until('all were started', note, 60_000)
+    await mesh.time.until('all were started', notice, 60_000)
     expect(started).toEqual(['3', '0', '2', '1'])
     await ended(...submissions)
   })
@@ -241,8 +241,8 @@ describe('a long queue', () => {
 
   it('costs nothing while nothing changes, and is looked at when something does', async () => {
     const submissions = await waiting(100)
-    const looks = submissions.map((submission) => vi.spyOn(submission, 'handle'))
-    const judged = (): number => looks.reduce((sum, { mock }) => sum + mock.calls.length, 0)
+    const polls = submissions.map((submission) => vi.spyOn(submission, 'handle'))
+    const judged = (): number => polls.reduce((sum, { mock }) => sum + mock.calls.length, 0)
     await mesh.time.run(60_000)
     expect(judged()).toBe(0)
     await mesh.boot('nas')

@@ -49,7 +49,7 @@ async function start(disk = new MemoryDisk(), create = true) {
     self: { peer: HOME, nodeId: 'home' as NodeId },
     scope: 'scope',
     binder: { canBind: () => false, judge: () => undefined, watch: () => undefined },
-    rollCall: { start: () => undefined, obstacleOf: async () => undefined },
+    rollCall: { start: () => undefined, blockerOf: async () => undefined },
     transport: { self: HOME, onPeer: () => undefined, canReach: () => !world.isAway },
     clock: time,
     scheduler: time,

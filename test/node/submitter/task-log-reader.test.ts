@@ -23,7 +23,7 @@ class Task implements PrintingTask {
   isSettled = false
   private next = Promise.withResolvers<void>()
 
-  news(): Promise<void> {
+  nextChange(): Promise<void> {
     return this.next.promise
   }
 

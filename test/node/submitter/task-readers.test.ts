@@ -85,8 +85,8 @@ describe('3 nodes: readers of one task', () => {
     await scene.mesh.time.run(550)
     scene.mesh.kill('b')
     expect(await scene.finish(submission)).toMatchObject({ state: 'completed', starts: 2 })
-    const note = '\n[populi: the task begins again on a: b was lost]\n'
-    const [first = '', second] = (await printed(submission)).split(note)
+    const notice = '\n[populi: the task begins again on a: b was lost]\n'
+    const [first = '', second] = (await printed(submission)).split(notice)
     expect(numbered(20).startsWith(first)).toBe(true)
     expect(first.length).toBeGreaterThan(0)
     expect(second).toBe(numbered(20))

@@ -20,9 +20,9 @@ export async function done<Value>(mesh: VirtualMesh, work: Promise<Value>): Prom
 }
 
 export function expellingAt(mesh: VirtualMesh, name: string): Expelling {
-  const { node, book, peer, time } = mesh.get(name)
+  const { node, registry, peer, time } = mesh.get(name)
   const identity = { peerId: peer } as Identity
-  return new Expelling({ node, book, identity, clock: time, scheduler: time, config: TEST_CONFIG })
+  return new Expelling({ node, registry, identity, clock: time, scheduler: time, config: TEST_CONFIG })
 }
 
 /** Types `populi expel` on the machine `at`. */

@@ -12,7 +12,7 @@ interface Start {
   readonly env: Readonly<Record<string, string>>
 }
 
-/** Leaves room for the ids of all members. */
+/** Leaves space for the ids of all members. */
 const ID_STEP = 1000
 
 export class GroupScene {

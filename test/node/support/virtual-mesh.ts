@@ -13,7 +13,7 @@ import {
 } from '../../../src/authority/index.ts'
 import {
   CodedError,
-  isLimitObstacle,
+  isLimitBlocker,
   type NodeId,
   type PeerId,
   Random,
@@ -33,7 +33,7 @@ import type { NodeRecord } from '../../../src/membership/index.ts'
 import type { NodeConfig } from '../../../src/node/config/index.ts'
 import type { EventSink, NewEvent } from '../../../src/node/events/node-events.ts'
 import { type Identity, SigningKey } from '../../../src/node/identity/index.ts'
-import { RosterBook } from '../../../src/node/members/roster-book.ts'
+import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { HookSet } from '../../../src/node/mesh/hooks.ts'
 import type { MeshNodeInit } from '../../../src/node/mesh/mesh-node.ts'
 import { MeshNode } from '../../../src/node/mesh/mesh-node.ts'
@@ -44,7 +44,7 @@ import type { ListedMetaStore } from '../../../src/store/index.ts'
 import { standInKeys } from './order-keys.ts'
 import { VirtualGpus } from './virtual-gpus.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
-import { Life, VirtualTime } from './virtual-time.ts'
+import { Incarnation, VirtualTime } from './virtual-time.ts'
 
 /**
  * Commands are functions of virtual time: `sleep MS`, `fail MS`, `takes MIB`, `forever`, `print N CHUNK_BYTES`, `lines N EVERY_MS`.
@@ -183,10 +183,10 @@ export interface VirtualNode {
   schedules: ReturnType<typeof createSchedules>
   meta: ListedMetaStore
   transport: VirtualTransport
-  book: RosterBook
+  registry: MemberRegistry
   up: boolean
   life: number
-  time: Life
+  time: Incarnation
   /** The file on this machine's disk. */
   rootKey: SigningKey | undefined
 }
@@ -223,15 +223,15 @@ export class VirtualMesh {
   readonly failures = this.net.failures
   private readonly names: readonly string[]
   private readonly rootKey = SigningKey.generate()
-  /** Additional fields of the node's record. The node looks at them once a second, as in production. */
+  /** Additional fields of the node's record. The node checks them once a second, as in production. */
   readonly facts = new Map<string, Partial<NodeRecord>>()
-  /** What the program on a machine knows, where it is another version; looked at when it boots. */
+  /** What the program on a machine knows, where it is another version; checked when it boots. */
   readonly versions: Map<string, LogFeatures>
-  /** Machines that give out cores and memory; looked at when one boots. */
+  /** Machines that give out cores and memory; checked when one boots. */
   readonly machines = new Map<string, MachineMeter>()
   /** For machines with a wrong wall clock. */
   readonly wallAheadMs: ReadonlyMap<string, number>
-  /** Machines that are no admins, with what their credentials say; looked at when a machine boots. */
+  /** Machines that are no admins, with what their credentials say; checked when a machine boots. */
   readonly roles: Map<string, Role>
   /** Until when machines belong to the mesh, by name; each machine reads it when it boots. */
   readonly ends = new Map<string, number>()
@@ -306,9 +306,9 @@ export class VirtualMesh {
     const entry = this.get(name)
     const features = this.versions.get(name) ?? LOG_FEATURES
     const stores = await openMemoryStores(entry.disk, { create: false })
-    const life = new Life(this.time, this.wallAheadMs.get(name))
+    const life = new Incarnation(this.time, this.wallAheadMs.get(name))
     const transport = new VirtualTransport(entry.peer, life, this.net)
-    const book = new RosterBook({
+    const registry = new MemberRegistry({
       // Nothing is signed here, so every credential counts as one of this machine.
       verify: ({ nodeId }) => ({
         role: this.roles.get(nodeId) ?? 'admin',
@@ -318,10 +318,10 @@ export class VirtualMesh {
       save: () => Promise.resolve(),
       logger: silentLogger,
     })
-    book.add(this.names.map(entryOf))
-    entry.book = book
+    registry.add(this.names.map(entryOf))
+    entry.registry = registry
     entry.meta = stores.meta
-    transport.mayConnect = (peer) => book.isAdmitted(peer)
+    transport.mayConnect = (peer) => registry.isAdmitted(peer)
     entry.time = life
     entry.executor.tell = (work) => life.take(work)
     entry.life += 1
@@ -338,7 +338,7 @@ export class VirtualMesh {
       executor: entry.executor,
       devices: entry.gpus,
       machine: this.machines.get(name),
-      limitObstacles: this.facts.get(name)?.limit_obstacles?.filter(isLimitObstacle) ?? [],
+      limitBlockers: this.facts.get(name)?.limit_obstacles?.filter(isLimitBlocker) ?? [],
       clock: life,
       scheduler: life,
       random: new Random(this.nodes.indexOf(entry) * 100 + entry.life),
@@ -347,12 +347,12 @@ export class VirtualMesh {
       logger: silentLogger,
       events: { record: (event) => (entry.log ? entry.log.record(event) : entry.events.push(event)) },
       life: entry.life,
-      keepLife: (later) => {
+      keepGeneration: (later) => {
         entry.life = later
         return Promise.resolve()
       },
       recordSigner: { sign: () => new Uint8Array(64), verify: () => true },
-      book,
+      registry,
       ownRecord: (runningTasks) => ({
         id: name,
         capabilities: {},

@@ -5,18 +5,18 @@
 import type { PeerId } from '../../../src/base/index.ts'
 import type { LinkFacts, LinkPath } from '../../../src/net/index.ts'
 import type { PeerEvent, SendResult, Transport } from '../../../src/node/transport/ports.ts'
-import type { Life, VirtualTime } from './virtual-time.ts'
+import type { Incarnation, VirtualTime } from './virtual-time.ts'
 
 const LATENCY_MS = 2
 const DIAL_MS = 6
 const DEMAND_MS = 10_000
 const IDLE_MS = 20_000
-const LOOK_MS = 5000
+const POLL_MS = 5000
 const FORWARDED_TO = 5
 
 export class VirtualTransport implements Transport {
   readonly self: PeerId
-  readonly life: Life
+  readonly life: Incarnation
   private readonly net: VirtualNetwork
   private readonly handlers = new Map<string, (from: PeerId, message: Uint8Array) => void | Promise<void>>()
   private readonly peerHandlers: ((event: PeerEvent) => void)[] = []
@@ -27,7 +27,7 @@ export class VirtualTransport implements Transport {
   /** The connection gate of the node. */
   mayConnect: (peer: PeerId) => boolean = () => true
 
-  constructor(self: PeerId, life: Life, net: VirtualNetwork) {
+  constructor(self: PeerId, life: Incarnation, net: VirtualNetwork) {
     this.self = self
     this.life = life
     this.net = net
@@ -138,7 +138,7 @@ export class VirtualNetwork {
 
   constructor(time: VirtualTime) {
     this.time = time
-    time.every(LOOK_MS, () => this.closeIdle())
+    time.every(POLL_MS, () => this.closeIdle())
   }
 
   /** A process has started or dials again. Its connections replace those of another process with the same identity. */

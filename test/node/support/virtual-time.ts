@@ -103,7 +103,7 @@ async function settle(): Promise<void> {
 }
 
 /** One process. After its end nothing of it happens any more. While it is stopped (SIGSTOP), everything waits. */
-export class Life implements Clock, Scheduler {
+export class Incarnation implements Clock, Scheduler {
   private readonly time: VirtualTime
   private ended = false
   private waiting: (() => void)[] | undefined

@@ -13,7 +13,7 @@ import {
   silentLogger,
 } from '../../../src/base/index.ts'
 import type { Execution, ExecutionSpec, Leftover, OutputReader } from '../../../src/exec/index.ts'
-import type { Standing } from '../../../src/membership/index.ts'
+import type { AdminState } from '../../../src/membership/index.ts'
 import type { AuthorityClient } from '../../../src/node/authority/authority-client.ts'
 import { EventSources } from '../../../src/node/events/event-sources.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
@@ -40,12 +40,12 @@ import {
 } from '../../../src/task/index.ts'
 import { VirtualExecutor } from './virtual-mesh.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
-import { Life, VirtualTime } from './virtual-time.ts'
+import { Incarnation, VirtualTime } from './virtual-time.ts'
 
 const WORKER = 'worker' as PeerId
 export const TTL_MS = 3000
 const DRIFT = 0.01
-/** A worker whose lease counts from 0 is quiet by this time. */
+/** A worker whose lease counts from 0 is terminated by this time. */
 export const SPAN_MS = TTL_MS * (1 - DRIFT)
 
 type Type = TaskMessage['type']
@@ -68,7 +68,7 @@ export class ScriptedSubmitter {
     this.peer = name as PeerId
     this.time = time
     this.clockOfWorker = clockOfWorker
-    this.transport = new VirtualTransport(this.peer, new Life(time), net)
+    this.transport = new VirtualTransport(this.peer, new Incarnation(time), net)
     this.transport.onMessage('task', (_, bytes) => this.receive(decodeTaskMessage(bytes)))
     net.attach(this.transport)
     this.transport.setNeighbours([WORKER])
@@ -159,13 +159,13 @@ export class WorkerWorld {
   refusal: ErrorCode | undefined
   /** How long the authority takes to answer. */
   answerMs = 1
-  standing: Standing = { isQuarantined: false, isRetired: false, maintenance: undefined }
+  adminState: AdminState = { isQuarantined: false, isRetired: false, maintenance: undefined }
   functions: FunctionExecutor = NO_FUNCTIONS
   devices: TaskDevices = NO_DEVICES
   loginPath: WorkerContext['loginPath']
   worker!: Worker
   stores!: NodeStores
-  private life = new Life(this.time)
+  private life = new Incarnation(this.time)
   private lives = 0
 
   static async start(more: { readonly devices?: TaskDevices } = {}): Promise<WorkerWorld> {
@@ -183,7 +183,7 @@ export class WorkerWorld {
   }
 
   async boot(leftovers: readonly Leftover[] = []): Promise<void> {
-    this.life = new Life(this.time)
+    this.life = new Incarnation(this.time)
     this.lives += 1
     this.stores = await openMemoryStores(this.disk)
     const transport = new VirtualTransport(WORKER, this.life, this.net)
@@ -217,7 +217,7 @@ export class WorkerWorld {
       driftRatio: DRIFT,
       stopBudget: { graceMs: 500, proofMs: 250 },
       leaseTtlMs: TTL_MS,
-      standing: () => this.standing,
+      adminState: () => this.adminState,
       scope: 'scope',
       remote: { lends: true },
       fatal: (error) => void (life.isOver || this.fatal.push(error)),
@@ -250,7 +250,7 @@ export class WorkerWorld {
     return this.asked.flatMap(({ type, leaseId }) => (type === 'release' ? [leaseId] : []))
   }
 
-  private authority(life: Life): AuthorityClient {
+  private authority(life: Incarnation): AuthorityClient {
     const execute = (command: { type: string; leaseId: number; ttlMs?: number }): Promise<unknown> => {
       // Messages of a dead process are dropped.
       if (life.isOver) return new Promise(() => undefined)

@@ -32,12 +32,12 @@ class TestLog implements OutputLog {
   async read(from: number, bytesMax: number): Promise<readonly OutputPiece[]> {
     if (this.failure !== undefined) throw this.failure
     const found: OutputPiece[] = []
-    let room = bytesMax
+    let space = bytesMax
     for (const piece of this.pieces) {
       const skip = Math.max(0, from - piece.offset)
-      if (skip >= piece.chunk.length || room <= 0) continue
+      if (skip >= piece.chunk.length || space <= 0) continue
       found.push({ ...piece, offset: piece.offset + skip, chunk: piece.chunk.subarray(skip) })
-      room -= piece.chunk.length
+      space -= piece.chunk.length
     }
     return found
   }
@@ -56,7 +56,7 @@ class TestLog implements OutputLog {
 function spool(isOnDisk = false) {
   const log = new TestLog()
   const sent: OutputPiece[] = []
-  const troubles: unknown[] = []
+  const problems: unknown[] = []
   const link = { isUp: true }
   const output = new OutputSpool({
     open: () => Promise.resolve(log),
@@ -64,9 +64,9 @@ function spool(isOnDisk = false) {
     isConnected: () => link.isUp,
     clock: CLOCK,
     send: (piece) => sent.push(piece),
-    onTrouble: (error) => troubles.push(error),
+    onProblem: (error) => problems.push(error),
   })
-  return { log, sent, troubles, link, output }
+  return { log, sent, problems, link, output }
 }
 
 const settle = () => new Promise<void>((resolve) => setImmediate(resolve))
@@ -114,11 +114,11 @@ describe('output of a detached attempt', () => {
   })
 
   it('a log that cannot be read holds up no result', async () => {
-    const { log, output, troubles } = spool()
+    const { log, output, problems } = spool()
     log.failure = new CodedError('store.unreadable', { path: 'output', reason: 'EIO' })
     await output.take('stdout', new Uint8Array(3))
     await new Promise<void>((resolve) => output.whenSent(resolve))
-    expect(troubles.length).toBeGreaterThan(0)
+    expect(problems.length).toBeGreaterThan(0)
   })
 
   it('what had to go leaves a gap that shows in the offsets', async () => {

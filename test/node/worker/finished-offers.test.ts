@@ -32,8 +32,8 @@ it('a note rides on the next write that somebody waits for, as it is then', asyn
     },
   })
   let value = new Uint8Array([1])
-  journal.note('a', () => value)
-  journal.note('b', () => value)
+  journal.track('a', () => value)
+  journal.track('b', () => value)
   value = new Uint8Array([2])
   await journal.write('b', new Uint8Array([3]))
   await journal.flush()

@@ -6,7 +6,7 @@ import type { ExecutionId } from '../../../src/base/index.ts'
 import type { ExecutionEnd, ExecutionSpec } from '../../../src/exec/index.ts'
 import { MeteredExecutor } from '../../../src/node/worker/metered-executor.ts'
 import { sendSignal } from '../../../src/os/index.ts'
-import { Life, VirtualTime } from '../support/virtual-time.ts'
+import { Incarnation, VirtualTime } from '../support/virtual-time.ts'
 
 it('the peak is the sum over all processes of a command, and has their GPU memory', async () => {
   const holder = `"${process.execPath}" -e 'globalThis.b = Buffer.alloc(100 << 20, 1); console.log(); setInterval(() => b, 1e6)'`
@@ -29,7 +29,7 @@ it('the peak is the sum over all processes of a command, and has their GPU memor
         end: () => undefined,
       }),
     },
-    scheduler: new Life(time),
+    scheduler: new Incarnation(time),
     gpuMibOf: (pids) => {
       found = pids
       return 2048

@@ -56,9 +56,9 @@ async function world(fake = FakeDriver.build()): Promise<World> {
     events: { record: (event) => events.push(event) },
     self: nodeId('attic'),
     livesAs: (pid) => readProcess(pid)?.startTicks,
-    lookEveryMs: 5000,
+    pollEveryMs: 5000,
     desktopMib: 1536,
-    onLook: () => undefined,
+    onSample: () => undefined,
     onWithheld: () => undefined,
     failed: (thrown) => expect.unreachable(String(thrown)),
   })
@@ -114,9 +114,9 @@ describe.skipIf(compiler === undefined)('the end of a command that was on a GPU'
       })
       execution.end('test')
       await seen(() => readProcess(execution.pid) === undefined)
-      // Looks that began after the process had died.
-      const looks = fake.callsOf(LIST)
-      await seen(() => fake.callsOf(LIST) >= looks + 3 * DEVICES.length)
+      // Polls that began after the process had died.
+      const polls = fake.callsOf(LIST)
+      await seen(() => fake.callsOf(LIST) >= polls + 3 * DEVICES.length)
       expect(hasEnded).toBe(false)
       fake.set([])
       expect(await execution.ended).toMatchObject({ signal: 'SIGKILL', quiet: true })
@@ -148,7 +148,7 @@ describe.skipIf(compiler === undefined)('the end of a command that was on a GPU'
     execution.end('test')
     expect(await execution.ended).toMatchObject({ cause: 'killed-on-order', quiet: false })
     stop()
-    expect(clock.now() - before).toBeGreaterThanOrEqual(LIMITS.gpuQuietMsMax)
+    expect(clock.now() - before).toBeGreaterThanOrEqual(LIMITS.gpuReleaseMsMax)
     // About a hundred are possible on an idle machine. A process that stood still would count one.
     expect(beats).toBeGreaterThan(3)
     expect(watch.withheld().map(({ reason }) => reason)).toEqual(['gpu_driver_silent', 'gpu_driver_silent'])

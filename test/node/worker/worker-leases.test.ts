@@ -13,7 +13,7 @@ beforeEach(async () => {
 })
 
 const spans = () => world.executor.spans
-const quietAt = () => spans()[0]?.to ?? Number.POSITIVE_INFINITY
+const terminatedAt = () => spans()[0]?.to ?? Number.POSITIVE_INFINITY
 const askedHome = () => home.heard.filter(({ message }) => message.type === 'remote_task_renew')
 
 describe('an attached attempt', () => {
@@ -33,7 +33,7 @@ describe('an attached attempt', () => {
     home.offer(1, FOREVER, ATTACHED)
     await world.time.run(2 * TTL_MS)
     expect(askedHome().length).toBeGreaterThan(2)
-    expect(quietAt()).toBeLessThanOrEqual(offeredAt + SPAN_MS)
+    expect(terminatedAt()).toBeLessThanOrEqual(offeredAt + SPAN_MS)
     expect(home.result(1)).toMatchObject({ outcome: { cause: 'submitter-lost', quiet: true } })
     expect(world.released()).toEqual([1])
   })
@@ -52,7 +52,7 @@ describe('an attached attempt', () => {
     home.answersRenewals = false
     const lastAnswered = home.all('remote_task_renew').at(-1)?.sequence ?? 0
     await world.time.run(2 * TTL_MS)
-    expect(quietAt()).toBeLessThanOrEqual(lastAnswered + SPAN_MS)
+    expect(terminatedAt()).toBeLessThanOrEqual(lastAnswered + SPAN_MS)
     expect(home.result(1)).toMatchObject({ outcome: { cause: 'submitter-lost' } })
     expect(world.released()).toEqual([1])
   })
@@ -63,7 +63,7 @@ describe('an attached attempt', () => {
     world.link(home, false)
     const cutAt = world.time.now()
     await world.time.run(2 * TTL_MS)
-    expect(quietAt()).toBeLessThanOrEqual(cutAt + SPAN_MS)
+    expect(terminatedAt()).toBeLessThanOrEqual(cutAt + SPAN_MS)
     expect(home.result(1)).toBeUndefined()
     world.link(home, true)
     await world.time.run(50)
@@ -87,7 +87,7 @@ describe('an attached attempt', () => {
     world.refusal = 'authority.no_leader'
     const lastSent = world.asked.at(-1)?.at ?? 0
     await world.time.run(2 * TTL_MS)
-    expect(quietAt()).toBeLessThanOrEqual(lastSent + SPAN_MS)
+    expect(terminatedAt()).toBeLessThanOrEqual(lastSent + SPAN_MS)
     expect(home.result(1)).toMatchObject({ outcome: { cause: 'lease-lost' } })
   })
 
@@ -103,7 +103,7 @@ describe('an attached attempt', () => {
       sequence: 9e12,
     })
     await world.time.run(2 * TTL_MS)
-    expect(quietAt()).toBeLessThanOrEqual(offeredAt + SPAN_MS)
+    expect(terminatedAt()).toBeLessThanOrEqual(offeredAt + SPAN_MS)
   })
 
   it('ends at once when its submitter says that it has given it up, which is no cancel of the task', async () => {
@@ -137,7 +137,7 @@ describe('the lease of the authority', () => {
       const offeredAt = world.time.now()
       home.offer(1, FOREVER)
       await world.time.run(2 * TTL_MS)
-      expect(quietAt()).toBeLessThanOrEqual(offeredAt + SPAN_MS * part + 100)
+      expect(terminatedAt()).toBeLessThanOrEqual(offeredAt + SPAN_MS * part + 100)
       expect(home.result(1)).toMatchObject({ outcome: { cause: 'lease-lost', quiet: true } })
     },
   )
@@ -158,15 +158,15 @@ describe('the lease of the authority', () => {
     const revokedAt = world.time.now()
     world.worker.leaseRevoked(1 as never)
     await world.time.run(100)
-    expect(quietAt() - revokedAt).toBeLessThan(20)
+    expect(terminatedAt() - revokedAt).toBeLessThan(20)
     expect(world.asked.at(-1)).toMatchObject({ type: 'release' })
-    expect(world.asked.at(-1)?.at).toBeGreaterThanOrEqual(quietAt())
+    expect(world.asked.at(-1)?.at).toBeGreaterThanOrEqual(terminatedAt())
   })
 
   it('a quarantined node renews nothing, and says why it stopped', async () => {
     home.offer(1, FOREVER)
     await world.time.run(100)
-    world.standing = { isQuarantined: true, isRetired: false, maintenance: undefined }
+    world.adminState = { isQuarantined: true, isRetired: false, maintenance: undefined }
     await world.time.run(TTL_MS)
     expect(home.result(1)).toMatchObject({ outcome: { cause: 'quarantined' } })
   })

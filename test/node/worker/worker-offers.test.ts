@@ -98,10 +98,10 @@ describe('an offer', () => {
   })
 
   it('that was refused is refused again, also when there would be room by now', async () => {
-    world.standing = { ...world.standing, isQuarantined: true }
+    world.adminState = { ...world.adminState, isQuarantined: true }
     home.offer(1, SHORT)
     await world.time.run(50)
-    world.standing = { ...world.standing, isQuarantined: false }
+    world.adminState = { ...world.adminState, isQuarantined: false }
     home.offer(1, SHORT)
     await world.time.run(50)
     expect(executions()).toBe(0)

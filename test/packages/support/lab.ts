@@ -20,7 +20,7 @@ const systemWith = (packages: readonly string[]): string =>
   join(tmpdir(), `populi-debian-12-${packages.join('-')}.tar`)
 
 /** Says why this machine cannot run the lab. */
-export function obstacle(): string | undefined {
+export function blocker(): string | undefined {
   if (process.getuid?.() !== 0) return 'only root can boot a system'
   try {
     execFileSync('unshare', ['--mount', '--pid', '--fork', '--cgroup', '--net', 'true'], { stdio: 'ignore' })
@@ -136,7 +136,7 @@ export async function unpackSystem(
 
 /** Call it once before the tests, which would each make the system. Only one apt-get can run at a time. */
 export async function prepareLab(): Promise<void> {
-  if (obstacle() !== undefined) return
+  if (blocker() !== undefined) return
   if (!existsSync('/usr/sbin/debootstrap')) {
     await run('apt-get', ['-qq', 'update'])
     await run('apt-get', ['-qq', 'install', '-y', 'debootstrap'])

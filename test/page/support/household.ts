@@ -1,4 +1,4 @@
-/** Made-up load for the pictures: the overview of the other tests, with figures that vary as real ones do. */
+/** Made-up load for the pictures: the overview of the other tests, with metrics that vary as real ones do. */
 import type { OverviewView, UsageView } from '../../../src/features/overview/spec.ts'
 import { OVERVIEW } from '../../node/control/fake-overview.ts'
 

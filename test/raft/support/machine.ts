@@ -114,7 +114,7 @@ export class Machine {
   readonly name: string
   disk: Disk
   core: RaftCore
-  /** All committed entries that came out, over all lives of the machine. */
+  /** All committed entries that came out, over all incarnations of the machine. */
   readonly applied: Entry[] = []
   /** The state after each applied entry; the last one is the present state. */
   states: State[] = [NOTHING_APPLIED]

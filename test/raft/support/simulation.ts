@@ -3,7 +3,7 @@
  * are cut; connections close; servers crash with their write finished or not; disks and state machines are slow; state
  * machines are behind their log after a crash; logs are cut; snapshots get lost; voters and learners change; leadership
  * is transferred; and a server loses its store and joins again. One seed determines everything, including the fault
- * rates. `Checker` checks safety all the time; `heal` then demands progress.
+ * rates. `Checker` checks safety all the time; `heal` then requires progress.
  */
 import { type PeerId, present, Random } from '../../../src/base/index.ts'
 import { members } from '../../../src/raft/configuration.ts'
@@ -120,7 +120,7 @@ export class Simulation {
   /** One random event. */
   step(): void {
     if (this.happens(this.rates.crash)) this.crashOrRestart()
-    if (this.happens(this.rates.cut)) this.cutOrMend()
+    if (this.happens(this.rates.cut)) this.cutOrRepair()
     if (this.happens(this.rates.disconnect)) this.disconnect()
     const dice = this.random.float()
     if (dice < 0.45) this.deliver()
@@ -224,7 +224,7 @@ export class Simulation {
     if (wasWriting && ready.write === undefined && ready.messages.length > 0) this.tally.writesOverlapped++
     if (ready.compaction !== undefined) this.tally.compactions++
     this.send(ready.messages)
-    this.noteReads(machine, ready)
+    this.recordReads(machine, ready)
     if (ready.committedEntries.length > 0) {
       this.checker.applies(machine, ready.committedEntries, this.machines)
       this.applying.set(machine, ready.committedEntries)
@@ -266,7 +266,7 @@ export class Simulation {
       this.reads.set(readKey(machine, result.id), this.checker.committed.length)
   }
 
-  private noteReads(machine: Machine, ready: Ready): void {
+  private recordReads(machine: Machine, ready: Ready): void {
     for (const { id, index } of ready.reads) {
       this.tally.reads++
       this.checker.read(machine, index, present(this.reads.get(readKey(machine, id)), 'a read'))
@@ -371,7 +371,7 @@ export class Simulation {
     if (!this.down.has(other)) other.core.loseContact(one.id)
   }
 
-  private cutOrMend(): void {
+  private cutOrRepair(): void {
     if (this.cut.size > 0 && this.happens(0.8)) {
       this.cut.clear()
       return
@@ -443,6 +443,6 @@ function link(message: RaftMessage): string {
 }
 
 function readKey(machine: Machine, id: ReadId): string {
-  // Ids begin again with each life, so a later read of the same id replaces the lost one.
+  // Ids begin again with each incarnation, so a later read of the same id replaces the lost one.
   return `${machine.name}/${id}`
 }

@@ -4,7 +4,7 @@
  * order.
  *
  * Servers
- *   option electionTicks=4          before `start` and `join`; any of `RaftOptions`, such as commitNews=each-tick
+ *   option electionTicks=4          before `start` and `join`; any of `RaftOptions`, such as commitUpdate=each-tick
  *   start n1                        a new group of one, as `populi init` writes it
  *   start n1 n2 n3                  a group of three with the same first entry
  *   start n1 n2 log=1,1,2 of=n1,n2,n3 learners=n4 term=3 vote=n2 commit=2

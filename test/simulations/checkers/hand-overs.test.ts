@@ -6,7 +6,7 @@ import type { PeerId } from '../../../src/base/index.ts'
 import { ada, bob, Told, task } from './told.ts'
 
 const OF_TASK = { node: ada, task: task(1) }
-const noted = (state: Observed<'hand-over-noted'>['state']): ObservedFact => ({
+const stored = (state: Observed<'hand-over-noted'>['state']): ObservedFact => ({
   ...{ type: 'hand-over-noted', ...OF_TASK, state },
 })
 const recorded = (node: PeerId, state: string): ObservedFact => ({
@@ -22,34 +22,34 @@ function violations(facts: readonly ObservedFact[], isKeeperRequired = false): r
     undecided: () => undefined,
   })
   const begun: ObservedFact = { type: 'hand-over-begun', ...OF_TASK, isKeeperRequired }
-  const told = new Told().tell(noted('offered'), begun, ...facts, { type: 'phase', phase: 'end' })
+  const told = new Told().tell(stored('offered'), begun, ...facts, { type: 'phase', phase: 'end' })
   for (const observation of told.observations) checker.observe(observation)
   return found
 }
 
 test.each([
-  ['taken', [recorded(bob, 'queued'), noted('kept'), recorded(bob, 'completed'), noted('over')]],
-  ['refused', [recorded(ada, 'queued'), noted('removed'), recorded(ada, 'completed')]],
-  ['withdrawn', [WITHDRAWN, noted('over')]],
+  ['taken', [recorded(bob, 'queued'), stored('kept'), recorded(bob, 'completed'), stored('over')]],
+  ['refused', [recorded(ada, 'queued'), stored('removed'), recorded(ada, 'completed')]],
+  ['withdrawn', [WITHDRAWN, stored('over')]],
 ])('a task that is %s breaks no rule', (_, facts) => {
   expect(violations(facts)).toEqual([])
 })
 
 test('a task whose user has named the keeper may end without a journal', () => {
-  expect(violations([noted('over')], true)).toEqual([])
+  expect(violations([stored('over')], true)).toEqual([])
 })
 
 test.each([
-  ['enters a second journal', [recorded(bob, 'completed'), recorded(ada, 'completed'), noted('removed')]],
+  ['enters a second journal', [recorded(bob, 'completed'), recorded(ada, 'completed'), stored('removed')]],
   [
     'begins again',
-    [recorded(bob, 'completed'), recorded(bob, 'queued'), recorded(bob, 'completed'), noted('over')],
+    [recorded(bob, 'completed'), recorded(bob, 'queued'), recorded(bob, 'completed'), stored('over')],
   ],
-  ['counts as kept', [noted('kept'), recorded(bob, 'completed'), noted('over')]],
-  ['was withdrawn, but is still running', [WITHDRAWN, recorded(bob, 'running'), noted('over')]],
-  ['has a note that is still kept', [recorded(bob, 'completed'), noted('kept')]],
+  ['counts as kept', [stored('kept'), recorded(bob, 'completed'), stored('over')]],
+  ['was withdrawn, but is still running', [WITHDRAWN, recorded(bob, 'running'), stored('over')]],
+  ['has a note that is still kept', [recorded(bob, 'completed'), stored('kept')]],
   ['is not known any more', [recorded(bob, 'completed'), ...RESTART]],
-  ['was in no journal', [noted('over')]],
+  ['was in no journal', [stored('over')]],
 ])('it reports a task that %s', (text, facts) => {
   expect(violations(facts)).toEqual([expect.stringContaining(text)])
 })

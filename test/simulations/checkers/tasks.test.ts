@@ -1,4 +1,4 @@
-/** The checkers of whole task lives: each violation is found, and a correct life has none. */
+/** The checkers of whole task lifecycles: each violation is found, and a correct lifecycle has none. */
 import { describe, expect, test } from 'vitest'
 import type { ObservedFact } from '../../../simulations/observation.ts'
 import type { TaskWord } from '../../../simulations/work-facts.ts'

@@ -2,10 +2,10 @@ import { beforeEach, describe, expect, it } from 'vitest'
 import { Judge } from '../../../simulations/membership/judge.ts'
 import type { Incarnation } from '../../../src/base/index.ts'
 
-const LIFE = 2 ** 20
-const first = LIFE as Incarnation
-const refuted = (LIFE + 1) as Incarnation
-const second = (2 * LIFE) as Incarnation
+const LIFECYCLE = 2 ** 20
+const first = LIFECYCLE as Incarnation
+const refuted = (LIFECYCLE + 1) as Incarnation
+const second = (2 * LIFECYCLE) as Incarnation
 
 let judge: Judge
 

@@ -26,7 +26,7 @@ beforeEach(() => {
     paths,
     random: new Random(2),
     answerOf: (node) => answers[node] ?? 'refuses',
-    lifeOf: () => 1,
+    generationOf: () => 1,
     onEnd: () => undefined,
     onSent: () => undefined,
   })

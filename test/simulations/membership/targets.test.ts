@@ -1,8 +1,8 @@
 /** A short form of `npm run sim -- --scenario membership`, with fixed seeds and the targets of `targets.ts`. */
 import { describe, expect, it } from 'vitest'
-import { figuresOf } from '../../../simulations/membership/figures.ts'
 import { runMembershipJob } from '../../../simulations/membership/job.ts'
-import { type CaseFigures, verdicts } from '../../../simulations/membership/targets.ts'
+import { statisticsOf } from '../../../simulations/membership/statistics.ts'
+import { type CaseStatistics, verdicts } from '../../../simulations/membership/targets.ts'
 import { MEMBERSHIP_PRESETS, type MembershipOptions } from '../../../src/membership/index.ts'
 
 interface Slice {
@@ -13,12 +13,12 @@ interface Slice {
   readonly seed?: number
 }
 
-function run(slice: Slice): CaseFigures {
+function run(slice: Slice): CaseStatistics {
   const { outcome } = runMembershipJob({ seed: 1, isTwice: false, ...slice })
-  return { name: slice.name, nodes: slice.nodes, ...figuresOf(outcome) }
+  return { name: slice.name, nodes: slice.nodes, ...statisticsOf(outcome) }
 }
 
-const missed = (...all: CaseFigures[]): readonly unknown[] => verdicts(all).filter(({ isMet }) => !isMet)
+const missed = (...all: CaseStatistics[]): readonly unknown[] => verdicts(all).filter(({ isMet }) => !isMet)
 
 it('25 members that wait for the CPU send little more than idle ones', () => {
   expect(missed(run({ name: 'overload', nodes: 25, hours: 0.1 }))).toEqual([])
@@ -26,17 +26,17 @@ it('25 members that wait for the CPU send little more than idle ones', () => {
 
 describe('10 members', () => {
   it('a machine that loses its power is known to be dead everywhere within 6 s in the median', () => {
-    const figures = run({ name: 'crash-silent', nodes: 10, hours: 0.3 })
-    expect(figures.everywhereMs?.samples).toBeGreaterThan(30)
-    expect(missed(figures)).toEqual([])
-    expect(figures.falseDeaths).toBe(0)
+    const statistics = run({ name: 'crash-silent', nodes: 10, hours: 0.3 })
+    expect(statistics.everywhereMs?.samples).toBeGreaterThan(30)
+    expect(missed(statistics)).toEqual([])
+    expect(statistics.falseDeaths).toBe(0)
   })
 
   it('a killed process is known to be dead everywhere within a second, always', () => {
-    const figures = run({ name: 'crash-closed', nodes: 10, hours: 0.3 })
-    expect(figures.everywhereMs?.samples).toBeGreaterThan(30)
-    expect(figures.everywhereMs?.p99).toBeLessThan(1000)
-    expect(figures.missed).toBe(0)
+    const statistics = run({ name: 'crash-closed', nodes: 10, hours: 0.3 })
+    expect(statistics.everywhereMs?.samples).toBeGreaterThan(30)
+    expect(statistics.everywhereMs?.p99).toBeLessThan(1000)
+    expect(statistics.missed).toBe(0)
   })
 
   it.each(['steady-5', 'tcp-5'])('%s: no member is falsely declared dead in 30 member-hours', (name) => {
@@ -46,9 +46,9 @@ describe('10 members', () => {
   it.each(['steady-30', 'asymmetric', 'churn', 'flapping', 'wake-up'])(
     '%s: nobody who is there is taken for dead, in some hours',
     (name) => {
-      const figures = run({ name, nodes: 10, hours: 0.8 })
-      expect(figures.falseDeaths).toBe(0)
-      expect(figures.unconverged ?? 0).toBe(0)
+      const statistics = run({ name, nodes: 10, hours: 0.8 })
+      expect(statistics.falseDeaths).toBe(0)
+      expect(statistics.unconverged ?? 0).toBe(0)
     },
   )
 
@@ -75,9 +75,9 @@ describe('10 members', () => {
 
 describe('100 members', () => {
   it('a machine that loses its power is known to be dead everywhere within 10 s in the median', () => {
-    const figures = run({ name: 'crash-silent', nodes: 100, hours: 0.1 })
-    expect(figures.everywhereMs?.samples).toBeGreaterThan(8)
-    expect(missed(figures)).toEqual([])
+    const statistics = run({ name: 'crash-silent', nodes: 100, hours: 0.1 })
+    expect(statistics.everywhereMs?.samples).toBeGreaterThan(8)
+    expect(missed(statistics)).toEqual([])
   })
 
   it('5 % of loss: no member is falsely declared dead, and the payload stays bounded', () => {

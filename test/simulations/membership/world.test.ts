@@ -79,11 +79,11 @@ it('12 members in two halves consider each other dead, and agree after the heal'
 
 it('bytes and messages are counted from the start of the measurement', () => {
   const world = worldOf(new Judge(NODES))
-  const { payloadBytes } = world.traffic.figures()
+  const { payloadBytes } = world.traffic.statistics()
   world.resetMeasures()
-  expect(world.traffic.figures()).toMatchObject({ messages: 0, payloadBytes: 0, wireBytes: 0 })
+  expect(world.traffic.statistics()).toMatchObject({ messages: 0, payloadBytes: 0, wireBytes: 0 })
   world.run(world.now + 10_000)
-  const idle = world.traffic.figures()
+  const idle = world.traffic.statistics()
   expect(idle.payloadBytes).toBeGreaterThan(0)
   expect(idle.payloadBytes).toBeLessThan(payloadBytes)
   expect(idle.wireBytes).toBeGreaterThan(idle.payloadBytes)

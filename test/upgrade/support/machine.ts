@@ -12,7 +12,7 @@ import { DemoNode, type Status, statusShape } from '../../../bootstrap/demo/demo
 import { untilTask } from '../../e2e/support/conditions.ts'
 import { taskShape } from '../../e2e/support/mesh.ts'
 
-/** Each look starts a process, which takes a third of a second of processor time. */
+/** Each poll starts a process, which takes a third of a second of processor time. */
 export const PATIENT = { timeout: 60_000, interval: 500 }
 
 /** A busy test machine can keep leases of this length, and still renews them every five seconds. */

@@ -106,7 +106,7 @@ async function list(cli: Cli, options: TasksOptions, words: readonly string[]): 
     ...new Map([...unfinished.unasked, ...ended.unasked].map((one) => [one.node, one])).values(),
   ]
   await cli.answer(mesh ? { tasks, unasked, next: ended.next } : tasks, () =>
-    tasks.length === 0 ? 'No tasks.\n' : renderTable(columns(cli.io.now(), tasks, mesh), tasks, cli.look),
+    tasks.length === 0 ? 'No tasks.\n' : renderTable(columns(cli.io.now(), tasks, mesh), tasks, cli.display),
   )
   if (cli.json) return
   for (const { node, why } of unasked)

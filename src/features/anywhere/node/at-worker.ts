@@ -123,7 +123,7 @@ export class AtWorker {
         report(event.type === 'missing' ? { ...event, keptOn } : event)
       await readTaskLog(
         log,
-        { isSettled: true, news: async () => undefined },
+        { isSettled: true, nextChange: async () => undefined },
         rest,
         told,
         AbortSignal.any([signal]),

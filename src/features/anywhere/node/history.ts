@@ -120,7 +120,7 @@ export class History {
       logger.warn({ err }, 'the history of tasks cannot be used')
       // This also rolls back.
       this.close()
-      if (DAMAGED.includes(Number((err as { errcode?: number }).errcode) & 0xff)) setAside(path)
+      if (DAMAGED.includes(Number((err as { errcode?: number }).errcode) & 0xff)) archiveDataDir(path)
     }
   }
 }
@@ -134,7 +134,7 @@ function withKeys(database: DatabaseSync, sql: string): StatementSync {
 
 const firstKeyAt = (unixMs: number): bigint => BigInt(Math.floor(unixMs)) * BigInt(KEYS_PER_MS)
 
-function setAside(path: string): void {
+function archiveDataDir(path: string): void {
   try {
     renameSync(path, `${path}.damaged`)
     for (const suffix of ['-wal', '-shm']) rmSync(path + suffix, { force: true })

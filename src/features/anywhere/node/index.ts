@@ -32,8 +32,8 @@ export function create(host: Host): Parts<typeof ANYWHERE_CALLS, Anywhere> {
   }
   const search: MeshTasks['search'] = async (query) => {
     const node = query.node && host.core.existing(query.node)
-    if (node && !host.book.everyone().some(({ nodeId }) => nodeId === node))
-      throw noSuchNode(node, host.book.names())
+    if (node && !host.registry.everyone().some(({ nodeId }) => nodeId === node))
+      throw noSuchNode(node, host.registry.names())
     return mesh.search({ ...query, node })
   }
   return {

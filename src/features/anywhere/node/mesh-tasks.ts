@@ -9,7 +9,7 @@ import {
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
-import { type MemberView, obstacleOf } from '../../../membership/index.ts'
+import { blockerOf, type MemberView } from '../../../membership/index.ts'
 import {
   absent,
   type TaskPage,
@@ -76,9 +76,9 @@ export class MeshTasks {
 
   refuseBarred(peer: PeerId): void {
     const { orders, rpc } = this.host.node
-    const obstacle = obstacleOf({ ...orders.standing(peer), maintenance: undefined })
-    if (obstacle !== undefined)
-      throw new CodedError('task.asker_barred', { node: rpc.nameOf(peer), how: obstacle })
+    const blocker = blockerOf({ ...orders.adminState(peer), maintenance: undefined })
+    if (blocker !== undefined)
+      throw new CodedError('task.asker_barred', { node: rpc.nameOf(peer), how: blocker })
   }
 
   async search(query: TaskQuery): Promise<TaskPage> {
@@ -134,7 +134,9 @@ export class MeshTasks {
         },
       )
     }
-    const others = membership.members().filter(({ self, peer }) => !self && !orders.standing(peer).isRetired)
+    const others = membership
+      .members()
+      .filter(({ self, peer }) => !self && !orders.adminState(peer).isRetired)
     const whys = await Promise.all(others.map(whyNot))
     return others.flatMap(({ nodeId: node }, at) => (whys[at] === undefined ? [] : [{ node, why: whys[at] }]))
   }

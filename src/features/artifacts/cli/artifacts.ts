@@ -38,7 +38,7 @@ const contentOf = (cli: Cli, id: TaskId, view: ArtifactsView, name: string): Pro
     return readArtifact(id, view, name)
   })
 
-function listText({ io, look }: Cli, artifacts: readonly ArtifactView[]): string {
+function listText({ io, display }: Cli, artifacts: readonly ArtifactView[]): string {
   if (artifacts.length === 0)
     return 'The task has no artifacts. A command writes them into $POPULI_ARTIFACTS.\n'
   const columns: readonly Column<ArtifactView>[] = [
@@ -46,5 +46,5 @@ function listText({ io, look }: Cli, artifacts: readonly ArtifactView[]): string
     { title: 'SIZE', align: 'right', cell: ({ bytes }) => sizeText(bytes) },
     { title: 'ARRIVED', cell: ({ atUnixMs }) => ago(io.now() - atUnixMs) },
   ]
-  return renderTable(columns, artifacts, look)
+  return renderTable(columns, artifacts, display)
 }

@@ -5,8 +5,8 @@ import { basename, join } from 'node:path'
 import {
   type Clock,
   CodedError,
+  describeFileError,
   type ExecutionId,
-  fileTrouble,
   LIMITS,
   type Logger,
   type PeerId,
@@ -173,7 +173,7 @@ export async function piecesToAdd(path: string): Promise<readonly Piece[]> {
   try {
     return await piecesOf(await realpath(path), basename(path))
   } catch (cause) {
-    const accepts = `a file that the node can read (${fileTrouble(cause)})`
+    const accepts = `a file that the node can read (${describeFileError(cause)})`
     throw new CodedError('input.invalid', { field: '--add', got: path, accepts }, { cause })
   }
 }

@@ -1,7 +1,7 @@
 /** The artifacts of the tasks that were submitted on this node: a folder for each task, with one file for each artifact. */
 import { appendFile, mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { CodedError, fileTrouble, LIMITS, type TaskId, unixMs } from '../../../base/index.ts'
+import { CodedError, describeFileError, LIMITS, type TaskId, unixMs } from '../../../base/index.ts'
 import type { ArtifactsView, ArtifactView } from '../spec.ts'
 import type { Piece } from './piece.ts'
 
@@ -81,7 +81,11 @@ export class KeptArtifacts {
     this.lastWork = done.catch(() => undefined)
     return done.catch((cause: unknown) => {
       if (cause instanceof CodedError) throw cause
-      throw new CodedError('store.write_failed', { path: this.folder, reason: fileTrouble(cause) }, { cause })
+      throw new CodedError(
+        'store.write_failed',
+        { path: this.folder, reason: describeFileError(cause) },
+        { cause },
+      )
     })
   }
 }

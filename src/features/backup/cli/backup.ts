@@ -93,7 +93,7 @@ function summaryText(cli: Cli, { path, nodeId, madeUnixMs, rows, digest }: Backu
       ['rows', `${total}: ${tables.map(([table, count]) => `${table} ${count}`).join(', ')}`],
       ['digest', digest],
     ],
-    cli.look,
+    cli.display,
   )
 }
 

@@ -1,7 +1,7 @@
 /** The passphrase of a backup. It is never an argument, because every user of the machine can see those. */
 
 import { createReadStream } from 'node:fs'
-import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
 import { absolutePath, askUnseen, type Cli } from '../../../cli/index.ts'
 import { readUpTo } from '../../../node/index.ts'
 import { decodeText } from '../../../node/text-files/index.ts'
@@ -36,7 +36,9 @@ async function firstLine({ io }: Cli, file: string | undefined): Promise<string>
   if (file === undefined) throw refusal('is missing')
   const chunks = file === '-' ? io.stdin : createReadStream(absolutePath(io, file))
   const bytes = await readUpTo(chunks, LIMITS.passphraseBytesMax).catch((cause: unknown) => {
-    throw cause instanceof CodedError ? cause : refusal(`cannot be read from its file: ${fileTrouble(cause)}`)
+    throw cause instanceof CodedError
+      ? cause
+      : refusal(`cannot be read from its file: ${describeFileError(cause)}`)
   })
   if (bytes.length > LIMITS.passphraseBytesMax) throw tooLong()
   return decodeText('the file with the passphrase', bytes).split(/[\r\n]/)[0] ?? ''

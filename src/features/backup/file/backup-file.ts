@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { open, readFile, realpath, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { CodedError, decode, encode, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { CodedError, decode, describeFileError, encode, LIMITS } from '../../../base/index.ts'
 import { replaceFile } from '../../../node/config/index.ts'
 import {
   type BackupSummary,
@@ -44,7 +44,7 @@ export async function writeBackup(path: string, init: NewBackup): Promise<Backup
   try {
     replaceFile({ path: target, mode: 0o600 }, bytes)
   } catch (cause) {
-    throw new CodedError('store.write_failed', { path, reason: fileTrouble(cause) }, { cause })
+    throw new CodedError('store.write_failed', { path, reason: describeFileError(cause) }, { cause })
   }
   return summary
 }
@@ -77,7 +77,7 @@ async function flawOf(path: string): Promise<string | undefined> {
     const { buffer } = await file.read(Buffer.alloc(HEAD_BYTES)).finally(() => file.close())
     return isBackup(buffer) && found.size <= LIMITS.backupBytesMax ? undefined : 'it contains something else'
   } catch (cause) {
-    return fileTrouble(cause)
+    return describeFileError(cause)
   }
 }
 
@@ -87,7 +87,7 @@ async function filesIn(dataDir: string): Promise<Contents['files']> {
     const path = join(dataDir, name)
     if (!name.startsWith('identity.') && !existsSync(path)) continue
     files[name] = await readFile(path).catch((cause: unknown) => {
-      throw new CodedError('store.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+      throw new CodedError('store.unreadable', { path, reason: describeFileError(cause) }, { cause })
     })
   }
   return files

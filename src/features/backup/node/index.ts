@@ -20,7 +20,7 @@ export const create = (host: Host): Parts<typeof BACKUP_CALLS> => ({
 })
 
 /** Encodes the part of a backup that only the running node knows. */
-async function copyOfMesh({ identity, clock, book, config, node, network }: Host): Promise<Uint8Array> {
+async function copyOfMesh({ identity, clock, registry, config, node, network }: Host): Promise<Uint8Array> {
   const { core, client, authority, addresses, orders } = node
   const ownAddresses = network.addresses()
   await authority.applied(await client.readIndex(READ_TIMEOUT_MS), READ_TIMEOUT_MS)
@@ -31,13 +31,13 @@ async function copyOfMesh({ identity, clock, book, config, node, network }: Host
     peer,
     node: nodeId,
     addresses: peer === peerId ? ownAddresses : addresses.addressesOf(peer),
-    isAdmin: book.isAdmin(peer),
+    isAdmin: registry.isAdmin(peer),
     isVoter: configuration.voters.includes(peer) || configuration.votersOutgoing.includes(peer),
   })
   return encode({
     ...{ scopeId, rootPublicKey, madeUnixMs: clock.wall(), term, index: machine.appliedIndex },
     self: machineOf(identity.credential),
-    others: book
+    others: registry
       .list()
       .flatMap((entry) => (entry.peer === peerId ? [] : machineOf(credentialOf(identity, entry)))),
     ttlMs: Math.max(config.leaseTtlMs, ...machine.leases().map(({ ttlMs }) => ttlMs)),

@@ -17,7 +17,7 @@ import {
   type UnixMs,
 } from '../../../base/index.ts'
 import { momentText } from '../../../base/values/index.ts'
-import { encodeStatement, OrderBook, readOrder, type SignedOrder } from '../../../membership/index.ts'
+import { encodeStatement, OrderTable, readOrder, type SignedOrder } from '../../../membership/index.ts'
 import {
   createPrivateFile,
   ensurePrivateFolder,
@@ -30,8 +30,8 @@ import {
   checkFolder,
   EventLog,
   eventsPath,
-  keepLife,
-  lifeAfterLoss,
+  generationAfterLoss,
+  keepGeneration,
   loadOrders,
   saveAddresses,
   saveEndedInvites,
@@ -169,7 +169,7 @@ async function fillStores(
       state.commit(index, machine.takeChanges()),
       saveRoster(meta, machine.roster()),
       saveTrusted(meta, []),
-      keepLife(meta, lifeAfterLoss(clock)),
+      keepGeneration(meta, generationAfterLoss(clock)),
       saveAddresses(meta, new Map(mesh.others.map(({ peer, addresses }) => [peer, addresses]))),
       saveOrders(meta, [...mesh.orders, ...expulsions(identity, mesh, now)]),
       // They may have been used since the backup.
@@ -193,8 +193,8 @@ async function withStores<Result>(
 
 /** The orders that `populi expel` would give about the other voters. */
 function expulsions({ key, peerId: issuer, scopeId }: Identity, mesh: MeshCopy, now: UnixMs): SignedOrder[] {
-  const book = new OrderBook()
-  for (const signed of mesh.orders) book.merge(readOrder(signed))
+  const registry = new OrderTable()
+  for (const signed of mesh.orders) registry.merge(readOrder(signed))
   return mesh.others
     .filter(({ isVoter }) => isVoter)
     .flatMap(({ peer: subject }) =>
@@ -206,7 +206,7 @@ function expulsions({ key, peerId: issuer, scopeId }: Identity, mesh: MeshCopy, 
           subject,
           field,
           on: true,
-          ...book.nextTime(now),
+          ...registry.nextTime(now),
         })
         return { statement, signature: orderKeysOf(key).sign(statement) }
       }),

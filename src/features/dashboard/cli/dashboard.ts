@@ -121,6 +121,6 @@ async function list(cli: Cli, { signOut }: Options): Promise<void> {
     { title: 'MAY', cell: ({ may }) => may.join() },
   ]
   await cli.answer(await cli.clientOf(DASHBOARD_CALLS).browsers({ signOut: which }), (browsers) =>
-    browsers.length === 0 ? 'No browser is signed in.\n' : renderTable(columns, browsers, cli.look),
+    browsers.length === 0 ? 'No browser is signed in.\n' : renderTable(columns, browsers, cli.display),
   )
 }

@@ -8,7 +8,7 @@ import { extname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
-import { ByteRoom, Connections, listenError, readBody, TIME_LIMITS } from '../../../http/index.ts'
+import { ByteBudget, Connections, listenError, readBody, TIME_LIMITS } from '../../../http/index.ts'
 import { refuseToShadow } from '../../../os/index.ts'
 import { checkName, checkSender, PROTECTING_HEADERS } from './own-page.ts'
 
@@ -39,7 +39,7 @@ export class PageServer {
   private readonly init: PageServerInit
   private readonly servers = new Map<string, Server>()
   private readonly connections = new Connections(LIMITS.pageConnectionsMax)
-  private readonly bodyBudget = new ByteRoom(LIMITS.pageConnectionsMax * LIMITS.pageRequestBytesMax)
+  private readonly bodyBudget = new ByteBudget(LIMITS.pageConnectionsMax * LIMITS.pageRequestBytesMax)
 
   constructor(init: PageServerInit) {
     this.init = init

@@ -57,7 +57,7 @@ const NEEDED: Readonly<Record<Name, PageRight>> = {
   'stop-lending': 'drain',
 }
 
-const lookSchema = z.object({ backAfterMs: z.number().optional() })
+const sampleSchema = z.object({ backAfterMs: z.number().optional() })
 const machineSchema = z.object({ node: z.string() })
 const drainSchema = machineSchema.extend({ on: z.boolean() })
 const taskSchema = z.object({ taskId: z.string() })
@@ -71,7 +71,7 @@ const listSchema = taskQuerySchema.pick({ text: true, states: true, partOf: true
 
 const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call]['gets']> } = {
   look: async (asked) => {
-    noteReturn(asked)
+    recordReturn(asked)
     return { view: await allowed(asked, 'overview').overview(), may: abilitiesOf(asked) }
   },
   artifacts: async (asked) => {
@@ -181,8 +181,8 @@ function abilitiesOf({ browser, rights }: Asked): PageCalls['look']['gets']['may
   }
 }
 
-function noteReturn({ body, browser, events, self: node }: Asked): void {
-  const { backAfterMs: tookMs } = fromJson(lookSchema, body, 'request')
+function recordReturn({ body, browser, events, self: node }: Asked): void {
+  const { backAfterMs: tookMs } = fromJson(sampleSchema, body, 'request')
   if (tookMs === undefined || (browser.on ?? browser.via) === undefined) return
   const detail = { tookMs, browser: browser.id }
   events.record({ kind: 'node', type: 'node:companion_back', node, detail, isFrequent: true })

@@ -73,20 +73,20 @@ async function readTask(
   { taskId, name, failure }: Named,
 ): Promise<Omit<TaskCurve, 'curve'> & { curves: Curves; hasFailed: boolean }> {
   const { control, may } = sources
-  const none = { taskId, name, curves: new Map(), note: undefined, hasFailed: false }
-  if (failure !== undefined) return { ...none, hasFailed: true, note: failure }
+  const none = { taskId, name, curves: new Map(), notice: undefined, hasFailed: false }
+  if (failure !== undefined) return { ...none, hasFailed: true, notice: failure }
   try {
     const { source, outputBytes, outputBytesKept } = await control.task(taskId)
-    if (source === 'history') return { ...none, note: 'its output is no longer kept' }
+    if (source === 'history') return { ...none, notice: 'its output is no longer kept' }
     const written = await fromArtifacts(sources, taskId)
     if (written.size > 0) return { ...none, curves: written }
-    if (!may.includes('output')) return { ...none, note: 'printed values need the right "output"' }
+    if (!may.includes('output')) return { ...none, notice: 'printed values need the right "output"' }
     const tail = { bytes: LIMITS.pageCurveOutputBytesMax }
     const curves = await parsed('output', (take) => readOutput(control, taskId, tail, take))
     const isCut = outputBytes > Math.min(tail.bytes, outputBytesKept)
-    return { ...none, curves, note: isCut ? 'from the end of its output' : undefined }
+    return { ...none, curves, notice: isCut ? 'from the end of its output' : undefined }
   } catch (thrown) {
-    return { ...none, hasFailed: true, note: toCodedError(thrown).message }
+    return { ...none, hasFailed: true, notice: toCodedError(thrown).message }
   }
 }
 

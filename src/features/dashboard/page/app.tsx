@@ -5,7 +5,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { counted, OLD_MS, shown, summaryOf, timeSince } from '../../overview/render/index.ts'
 import type { PageCalls } from '../spec.ts'
 import { SignOut } from './actions.tsx'
-import { Banners, Trouble } from './banners.tsx'
+import { Banners, ServerProblem } from './banners.tsx'
 import type { Failure } from './calls.ts'
 import { DIALOGS, refresh, useLive, useNow, useOpened } from './live.ts'
 import { Machines } from './machines.tsx'
@@ -15,7 +15,7 @@ import type { Action, Scene } from './scene.ts'
 import { Tasks } from './tasks.tsx'
 
 /** Long enough to read an error with its remedy. */
-const NOTE_MS = 10_000
+const NOTICE_MS = 10_000
 
 const VIEWS = ['Overview', 'Tasks', 'Schedules', 'Models'] as const
 
@@ -27,7 +27,7 @@ export function App({ refusal }: { refusal: Failure | undefined }): VNode {
   return (
     <main class="door">
       <h1>Populi</h1>
-      <Trouble failure={isOut && value === undefined ? (refusal ?? failure) : failure} />
+      <ServerProblem failure={isOut && value === undefined ? (refusal ?? failure) : failure} />
     </main>
   )
 }
@@ -38,14 +38,14 @@ interface MeshProps {
   readonly heardAt: number
 }
 
-function Mesh({ look, failure, heardAt }: MeshProps): VNode {
-  const { view } = look
+function Mesh({ look: state, failure, heardAt }: MeshProps): VNode {
+  const { view } = state
   const now = useNow()
   const [filter, setFilter] = useState('')
   const [opened, close] = useOpened()
-  const { begin, question, note } = useActions()
+  const { begin, question, notice } = useActions()
   const isOld = failure !== undefined || now - heardAt >= OLD_MS
-  const scene: Scene = { ...look, begin, time: view.atUnixMs + (isOld ? 0 : now - heardAt) }
+  const scene: Scene = { ...state, begin, time: view.atUnixMs + (isOld ? 0 : now - heardAt) }
   const shownView = VIEWS.find((name) => name.toLowerCase() === opened.get('view')) ?? 'Overview'
   useEffect(() => {
     document.title = `Populi on ${view.node}`
@@ -67,7 +67,7 @@ function Mesh({ look, failure, heardAt }: MeshProps): VNode {
           onInput={({ currentTarget }) => setFilter(currentTarget.value.trim())}
         />
       </header>
-      <Trouble failure={failure} />
+      <ServerProblem failure={failure} />
       <main class={isOld ? 'old' : undefined}>
         {shownView === 'Overview' ? (
           <Overview filter={filter} scene={scene} />
@@ -89,13 +89,13 @@ function Mesh({ look, failure, heardAt }: MeshProps): VNode {
         <OnDemand>
           {({ Details }) => (
             <Details opened={opened} scene={scene} isOld={isOld} onClose={close}>
-              <Trouble failure={failure} />
-              {note}
+              <ServerProblem failure={failure} />
+              {notice}
             </Details>
           )}
         </OnDemand>
       ) : (
-        note
+        notice
       )}
       {question}
     </>
@@ -144,11 +144,11 @@ function Overview({ filter, scene }: { filter: string; scene: Scene }): VNode {
 }
 
 /** Asks for confirmation if an action needs it, and shows its result. */
-function useActions(): { begin: Scene['begin']; question: VNode | undefined; note: VNode } {
+function useActions(): { begin: Scene['begin']; question: VNode | undefined; notice: VNode } {
   const [asked, setAsked] = useState<Action>()
   const [result, setResult] = useState('')
   useEffect(() => {
-    const timer = setTimeout(() => setResult(''), NOTE_MS)
+    const timer = setTimeout(() => setResult(''), NOTICE_MS)
     return () => clearTimeout(timer)
   }, [result])
   const run = (action: Action): void => {
@@ -170,7 +170,7 @@ function useActions(): { begin: Scene['begin']; question: VNode | undefined; not
         </form>
       </Dialog>
     ),
-    note: (
+    notice: (
       <output class="note">
         {result !== '' && (
           <p>

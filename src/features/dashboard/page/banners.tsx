@@ -44,7 +44,7 @@ function Banner({ node, subject, fault, remedy }: BannerView): VNode {
   )
 }
 
-export function Trouble({ failure }: { failure: Failure | undefined }): VNode | null {
+export function ServerProblem({ failure }: { failure: Failure | undefined }): VNode | null {
   if (failure === undefined) return null
   return (
     <div class="banner red" role="alert">

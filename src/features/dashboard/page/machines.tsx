@@ -8,7 +8,7 @@ import {
   gpuWork,
   isThere,
   type Meter,
-  machineNotes,
+  machineNotices,
   machineWork,
   memoryText,
   metersOf,
@@ -56,7 +56,7 @@ function Machine({ machine, scene }: { machine: MeshMachineView; scene: Scene })
         {!isAway && gpus.length === 0 && (machine.others.length > 0 || status === 'legacy') && (
           <p class="dim">{noGpu(machine)}</p>
         )}
-        <Tags spans={machineNotes(machine)} />
+        <Tags spans={machineNotices(machine)} />
       </div>
       {!isAway && (
         <div class="gpus">

@@ -18,9 +18,9 @@ import { sleepRuleAdvice } from '../polkit-rules.ts'
 import { DOCTOR_CALLS, type ExaminedMember } from '../spec.ts'
 import { type Facts, type Finding, findingOf } from './finding.ts'
 import { findingsOf } from './findings.ts'
-import { deniedFolderNotes } from './owner-advice.ts'
+import { deniedFolderNotices } from './owner-advice.ts'
 import { isAway, isRunning, refusingTrial, relayOf } from './path-findings.ts'
-import { findingsOfWsl, wslNotes } from './wsl-findings.ts'
+import { findingsOfWsl, wslNotices } from './wsl-findings.ts'
 
 const LEADER_POLLS = 10
 const LEADER_POLL_MS = 500
@@ -92,7 +92,7 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis 
   const { flawInSettings } = await import('../node/at-rest.ts')
   const flaw = flawInSettings(cli.dataDir, cli.features)
   const findings = [...findingsOf(facts), ...(flaw === undefined ? [] : [findingOf(status.nodeId, flaw)])]
-  return { findings, checked: checkedText(facts), notes: notesOf(facts, findings), facts }
+  return { findings, checked: checkedText(facts), notes: noticesOf(facts, findings), facts }
 }
 
 async function examine(cli: Cli, about: string | undefined, status: Facts['status']): Promise<Facts> {
@@ -123,9 +123,9 @@ async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
     const details = { reason: service.failure, next, log: service.log }
     return findingOf(here, new CodedError('service.not_started', details))
   }
-  const { obstacleAtRest } = await import('../node/at-rest.ts')
-  const obstacle = (await obstacleAtRest(cli.dataDir, cli.features)) ?? error
-  return findingOf(here, await withLocalAdvice(cli, CodedError.fromShape(obstacle)))
+  const { blockerAtRest } = await import('../node/at-rest.ts')
+  const blocker = (await blockerAtRest(cli.dataDir, cli.features)) ?? error
+  return findingOf(here, await withLocalAdvice(cli, CodedError.fromShape(blocker)))
 }
 
 /** These are the likeliest reasons why no node runs under WSL2. */
@@ -137,13 +137,13 @@ async function wslFindingsAtRest(): Promise<readonly Finding[]> {
 
 /** The service of this account may run a node in another folder, which says nothing about this one. */
 async function serviceOf({ deps, dataDir }: Cli): Promise<Facts['service']> {
-  if (deps.service.obstacle() !== undefined) return undefined
+  if (deps.service.blocker() !== undefined) return undefined
   const view = await deps.service.status()
   if (view === undefined) return 'none'
   return view.dataDir === dataDir ? view : undefined
 }
 
-function renderDiagnosis({ look: { paint } }: Cli, { findings, checked, notes }: Diagnosis): string {
+function renderDiagnosis({ display: { paint } }: Cli, { findings, checked, notes }: Diagnosis): string {
   const problems = findings.map(
     (one) => `${paint('red', printable(one.node))}: ${printable(sentencesOf(one))}\n`,
   )
@@ -152,7 +152,7 @@ function renderDiagnosis({ look: { paint } }: Cli, { findings, checked, notes }:
     ...problems,
     ...result,
     `Checked: ${printable(checked.join('; '))}.\n`,
-    ...notes.map((note) => `${printable(note)}\n`),
+    ...notes.map((notice) => `${printable(notice)}\n`),
   ].join('')
 }
 
@@ -173,22 +173,22 @@ function checkedText({ examined, about, status }: Facts): readonly string[] {
   ]
 }
 
-function notesOf(facts: Facts, findings: readonly Finding[]): readonly string[] {
+function noticesOf(facts: Facts, findings: readonly Finding[]): readonly string[] {
   const cautions = (facts.examined.cautions ?? []).map((caution) => `Warning: ${caution}.`)
   const unchecked = facts.isMeshOff
     ? ['The switch `mesh` is off, so the other machines were not checked.']
     : uncheckedText(facts, findings)
   return [
     ...unchecked,
-    ...relayNotes(facts, findings),
-    ...wakeNotes(facts),
-    ...wslNotes(facts),
-    ...permissionNotes(facts),
+    ...relayNotices(facts, findings),
+    ...wakeNotices(facts),
+    ...wslNotices(facts),
+    ...permissionNotices(facts),
     ...cautions,
   ]
 }
 
-function relayNotes(facts: Facts, findings: readonly Finding[]): readonly string[] {
+function relayNotices(facts: Facts, findings: readonly Finding[]): readonly string[] {
   if (findings.some(({ code }) => code === 'tailscale.relayed')) return []
   return facts.nodes.flatMap((view) =>
     relayOf(facts, view) === undefined
@@ -197,19 +197,19 @@ function relayNotes(facts: Facts, findings: readonly Finding[]): readonly string
   )
 }
 
-function permissionNotes({ examined, status }: Facts): readonly string[] {
+function permissionNotices({ examined, status }: Facts): readonly string[] {
   return [{ node: status.nodeId, machine: examined.machine }, ...examined.members].flatMap(
     ({ node, machine }) => {
       if (machine === undefined) return []
       const { sleepLockNeedsLoginOf: user, dataDir } = machine
       const sleep = user === undefined ? [] : [`Warning: on ${node}, ${sleepRuleAdvice(user, dataDir)}`]
-      return [...sleep, ...deniedFolderNotes(node, machine)]
+      return [...sleep, ...deniedFolderNotices(node, machine)]
     },
   )
 }
 
 /** A card on which wake-on-LAN is off is a finding, unless another one wakes the machine. */
-function wakeNotes({ examined, status }: Facts): readonly string[] {
+function wakeNotices({ examined, status }: Facts): readonly string[] {
   return [{ node: status.nodeId, machine: examined.machine }, ...examined.members].flatMap(
     ({ node, machine }) =>
       (machine?.wake?.cards ?? []).map(({ name, state }) => {

@@ -11,16 +11,16 @@ export async function adviseOwner(cli: Cli, lends: boolean): Promise<readonly st
   try {
     if (isMacos()) {
       const { nodeId: node } = await cli.client.status()
-      return deniedFolderNotes(node, (await cli.clientOf(DOCTOR_CALLS).doctor({ node })).machine)
+      return deniedFolderNotices(node, (await cli.clientOf(DOCTOR_CALLS).doctor({ node })).machine)
     }
-    return lends ? await sleepLockNotes(cli) : []
+    return lends ? await sleepLockNotices(cli) : []
   } catch (thrown) {
     if (thrown instanceof CodedError) return []
     throw thrown
   }
 }
 
-async function sleepLockNotes({ dataDir, features }: Cli): Promise<readonly string[]> {
+async function sleepLockNotices({ dataDir, features }: Cli): Promise<readonly string[]> {
   const { configAtRest } = await import('../../../node/config/index.ts')
   if (!configAtRest(dataDir, features).keepsAwake) return []
   const missing = await (await import('../node/sleep-lock.ts')).findMissingRule(dataDir)
@@ -28,7 +28,7 @@ async function sleepLockNotes({ dataDir, features }: Cli): Promise<readonly stri
 }
 
 /** This is no finding, because an owner may well keep these folders closed. */
-export function deniedFolderNotes(node: string, { deniedFolders }: MachineView): readonly string[] {
+export function deniedFolderNotices(node: string, { deniedFolders }: MachineView): readonly string[] {
   if (deniedFolders === undefined) return []
   const { names, program } = deniedFolders
   return [

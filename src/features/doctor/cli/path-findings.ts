@@ -28,7 +28,7 @@ export function pathFindings(facts: Facts): readonly Finding[] {
   ]
 }
 
-/** A node that has lost all others suspects them for minutes (ADR 0010), so a suspected member needs some sign of life. */
+/** A node that has lost all others suspects them for minutes (ADR 0010), so a suspected member needs some contact. */
 export const isRunning = (pair: Pick<Pair, 'view' | 'member'>): boolean =>
   pair.view.status === 'alive' || (pair.view.status === 'suspect' && !isCutOff(pair))
 

@@ -1,4 +1,4 @@
-/** Findings and notes about machines whose node runs under WSL2. */
+/** Findings and notices about machines whose node runs under WSL2. */
 
 import type { AddressTrialView, WslView } from '../spec.ts'
 import { type Facts, type Finding, finding } from './finding.ts'
@@ -38,7 +38,7 @@ export function findingsOfWsl({
   ]
 }
 
-export const wslNotes = (facts: Facts): readonly string[] =>
+export const wslNotices = (facts: Facts): readonly string[] =>
   wslMachines(facts).flatMap(({ node, staysOn }) => [
     `${node} runs under WSL2, and cannot keep Windows awake for a task: \`powercfg /change standby-timeout-ac 0\` in Windows does.`,
     ...(staysOn === undefined

@@ -12,13 +12,13 @@ import { checkFolder, EventLog, eventsPath, storePath } from '../../../node/inde
 import { isDiskFull, requireFree } from '../../../store/index.ts'
 
 /** An error as the node has reported it, or would report it. */
-type Obstacle = Pick<CodedError, 'code' | 'message' | 'hint'>
+type Blocker = Pick<CodedError, 'code' | 'message' | 'hint'>
 
 /** `undefined` when nothing keeps the node from starting. */
-export async function obstacleAtRest(
+export async function blockerAtRest(
   folder: string,
   features: readonly SettingsOwner[],
-): Promise<Obstacle | undefined> {
+): Promise<Blocker | undefined> {
   const dataDir = resolve(folder)
   try {
     checkFolder(dataDir, { command: 'up' })
@@ -34,7 +34,7 @@ export async function obstacleAtRest(
 }
 
 /** A running node keeps its settings when populi.toml becomes invalid, but would not start again. */
-export function flawInSettings(dataDir: string, features: readonly SettingsOwner[]): Obstacle | undefined {
+export function flawInSettings(dataDir: string, features: readonly SettingsOwner[]): Blocker | undefined {
   try {
     readConfigFile(dataDir, features)
     return undefined
@@ -88,7 +88,7 @@ async function failureToListen(
 }
 
 /** The error with which the last run ended, from the node's own events. */
-async function lastFailure(dataDir: string): Promise<Obstacle | undefined> {
+async function lastFailure(dataDir: string): Promise<Blocker | undefined> {
   const events = await EventLog.open(eventsPath(dataDir), { clock: new SystemClock(), logger: silentLogger })
   const lastRun = events
     .query({ kinds: ['node'], node: undefined, sinceUnixMs: undefined, limit: LAST_RUN_EVENTS })

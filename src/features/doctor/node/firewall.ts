@@ -20,7 +20,7 @@ export const THIS_MACHINE: FirewallHost = {
   run: (program, args) =>
     new Promise((resolve) => {
       const env = { ...process.env, PATH: `${process.env['PATH'] ?? ''}:${SYSTEM_FOLDERS}` }
-      execFile(program, args, { env, timeout: LIMITS.machineLookMsMax }, (failure, stdout) =>
+      execFile(program, args, { env, timeout: LIMITS.machineProbeMsMax }, (failure, stdout) =>
         resolve(failure === null ? stdout : undefined),
       )
     }),

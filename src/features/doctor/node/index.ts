@@ -31,7 +31,7 @@ export function create(host: Host): Parts<typeof DOCTOR_CALLS> {
 
 /** The handler throws `task.no_such_node` for an unknown name. */
 function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorView> {
-  const { dataDir, config, book, identity, clock, node, network, listening, use } = host
+  const { dataDir, config, registry, identity, clock, node, network, listening, use } = host
   const since = clock.wall()
   const worksForOthers = (): boolean => config.remote.lends || use(modelsFeature)?.version !== undefined
   const machine = async (): Promise<MachineView> => {
@@ -62,7 +62,7 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
     machine,
   })
   return async (request) => {
-    const named = request.node === undefined ? undefined : book.find(request.node).peer
+    const named = request.node === undefined ? undefined : registry.find(request.node).peer
     const chosen = node.membership
       .members()
       .filter(({ peer }) => peer !== identity.peerId && (named === undefined || peer === named))
@@ -73,11 +73,11 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
       findFirewall(),
     ])
     const warnings = [...warningsOf(node, listening), ...takenNames(host, since)]
-    const { trouble } = host.containers.images
+    const { problem } = host.containers.images
     const engine =
-      trouble === undefined
+      problem === undefined
         ? []
-        : [`this machine gets no tasks with an image, because ${trouble.message}; ${trouble.hint}`]
+        : [`this machine gets no tasks with an image, because ${problem.message}; ${problem.hint}`]
     const unused = host.networks
       .unused()
       .flatMap(({ error, isOptional }) => (isOptional ? `${error.message}; ${error.hint}` : []))
@@ -180,11 +180,12 @@ function watchLongMessages({ scheduler, events, node, network }: Host): LongMess
  * Machines that this node has refused since its start, because another one has their name. A node that replays the log also refuses
  * the former holder of a name, until it reads that this one was expelled or renamed.
  */
-function takenNames({ events, book, node }: Host, sinceUnixMs: UnixMs): DoctorView['warnings'] {
+function takenNames({ events, registry, node }: Host, sinceUnixMs: UnixMs): DoctorView['warnings'] {
   const all = events.query({ kinds: ['member'], node: undefined, sinceUnixMs, limit: LIMITS.eventsKept })
   const names = all.flatMap(({ type, node: name, detail }) => {
     const { refused, holder } = detail as Readonly<Record<'refused' | 'holder', PeerId>>
-    const lasts = !book.isKnown(refused) && !node.orders.isOut(refused) && book.peerOf(name ?? '') === holder
+    const lasts =
+      !registry.isKnown(refused) && !node.orders.isOut(refused) && registry.peerOf(name ?? '') === holder
     return type === 'member:conflict' && lasts ? [name] : []
   })
   return [...new Set(names)].map((name) => ({

@@ -54,7 +54,7 @@ async function showKept(
     throw refused('--attempt', 'no task', 'the id of a task: `populi files 4711 --attempt 1`')
   if (get === true) throw refused('--get', 'no task', 'the id of a task: `populi files 4711 --get`')
   const kept = await cli.clientOf(FILES_CALLS).kept({ on, deletes })
-  await cli.answer(kept, (view) => keptText(view, cli.io.now(), cli.look))
+  await cli.answer(kept, (view) => keptText(view, cli.io.now(), cli.display))
 }
 
 async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise<void> {

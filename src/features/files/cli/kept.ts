@@ -25,7 +25,7 @@ const COLUMNS: readonly Column<Row>[] = [
 export function keptText(
   { node, copies, results, roomBytes, deleted, stored }: KeptView,
   now: number,
-  look: Parameters<typeof renderTable>[2],
+  display: Parameters<typeof renderTable>[2],
 ): string {
   const rows: readonly Row[] = [
     ...copies.map(({ name, of, files, bytes, unusedMs, isTaken }) => ({
@@ -41,7 +41,7 @@ export function keptText(
     deleted === undefined
       ? ''
       : `${node} has deleted ${deleted.copies === 1 ? '1 folder' : `${deleted.copies} folders`}, and freed ${sizeText(deleted.bytes)} in all.\n`
-  const table = rows.length === 0 ? `${node} keeps no files of tasks.\n` : renderTable(COLUMNS, rows, look)
+  const table = rows.length === 0 ? `${node} keeps no files of tasks.\n` : renderTable(COLUMNS, rows, display)
   const store = stored ? `Its store of snapshots and earlier results takes ${sizeText(stored.bytes)}.\n` : ''
   return `${gone}${table}${store}There is space for ${sizeText(roomBytes)} more.\n`
 }

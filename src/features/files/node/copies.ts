@@ -55,11 +55,11 @@ export class Copies {
     const withdraw =
       source === transport.self ? paths.allow(target, { copy: id, path: from.path }) : () => undefined
     try {
-      const noted: Report = async (notice) => {
+      const recorded: Report = async (notice) => {
         if (notice.type === 'copied' && target === transport.self) await from.onCopiedHere?.(notice.path)
         return report(notice)
       }
-      await this.follow({ id, source, target, path: from.path, to: to.path }, noted, signal)
+      await this.follow({ id, source, target, path: from.path, to: to.path }, recorded, signal)
     } finally {
       // A node that does not hear it ends the copy when it is not asked any more.
       rpc.request(target, END_COPY, { id }, TIMEOUT_MS).catch(() => undefined)

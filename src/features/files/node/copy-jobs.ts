@@ -1,5 +1,5 @@
 /**
- * Copies to this machine, for its own user and for other nodes. A job lives as long as its node polls it. Polling a job
+ * Copies to this machine, for its own user and for other nodes. A job lasts as long as its node polls it. Polling a job
  * that has ended starts it again, and only the missing data is transferred.
  */
 

@@ -2,7 +2,7 @@
 import { realpath, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, dirname, join, posix, resolve } from 'node:path'
-import { CodedError, fileTrouble } from '../../../base/index.ts'
+import { CodedError, describeFileError } from '../../../base/index.ts'
 
 /** Relative paths begin in the home folder, as with `scp`. */
 function pathHere(typed: string): string {
@@ -25,7 +25,7 @@ async function findSource(typed: string, node: string): Promise<Found> {
     return { path: real, name: basename(path) || 'root', isFolder: (await stat(real)).isDirectory() }
   } catch (cause) {
     if (isAbsent(cause)) throw new CodedError('files.absent', { node, path }, { cause })
-    throw new CodedError('files.unreadable', { path, node, reason: fileTrouble(cause) }, { cause })
+    throw new CodedError('files.unreadable', { path, node, reason: describeFileError(cause) }, { cause })
   }
 }
 

@@ -13,11 +13,11 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
-import type { Homecomings, Scheduler, TaskIds } from '../../../node/index.ts'
+import type { ResultDownloads, Scheduler, TaskIds } from '../../../node/index.ts'
 import { taskView } from '../../../node/index.ts'
 import {
   attemptLabel,
-  type ComeHome,
+  type DownloadState,
   type EarlierAttempt,
   type FilesProgress,
   filesOf,
@@ -40,12 +40,12 @@ interface HomeFilesInit extends FileLinks {
   readonly logger: Logger
   readonly taskIds: TaskIds
   readonly scheduler: Pick<Scheduler, 'after'>
-  readonly rooms: FreeSpaces
+  readonly freeSpaces: FreeSpaces
   readonly lacksLiveResults: (peer: PeerId) => boolean
   /** @throws CodedError `task.unknown` */
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
-  /** See `CheckpointKeeper`. */
+  /** See `CheckpointFetcher`. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
 
@@ -57,7 +57,7 @@ export interface FreeSpaces {
   ask(node: string): Promise<number>
 }
 
-export class HomeFiles implements Homecomings {
+export class HomeFiles implements ResultDownloads {
   private readonly init: HomeFilesInit
 
   constructor(init: HomeFilesInit) {
@@ -69,7 +69,7 @@ export class HomeFiles implements Homecomings {
    * @returns the request with the names of the task. `sent` is missing without a folder.
    * @throws CodedError `files.stays_here`, `files.no_room_there`, …
    */
-  async look(
+  async scan(
     request: RunRequest,
     isDryRun = false,
   ): Promise<{ request: RunRequest; sent: ScanSummary | undefined }> {
@@ -97,7 +97,7 @@ export class HomeFiles implements Homecomings {
     // An earlier task may make what `--with` names.
     const isLater = request.after !== undefined
     const start = startOf(argv, folder)
-    const seen = await client.look({
+    const seen = await client.scan({
       ...(folder.snapshot && !followsEdits && { snapshot: folder.snapshot }),
       ...{ task: names.taskId, folder: path, also: isLater ? [] : also, keep, after, start, isDryRun },
       ...{ reuses: true, followsEdits, delivered: delivered.map(({ taskId }) => taskId) },
@@ -137,7 +137,7 @@ export class HomeFiles implements Homecomings {
 
   /** The same for a command that is not run. Nothing is remembered. @throws as `look`. */
   async measure(asked: RunRequest): Promise<RunRequest> {
-    const { request } = await this.look(asked, true)
+    const { request } = await this.scan(asked, true)
     if (request.names !== undefined) await this.init.client.forget({ task: request.names.taskId })
     return request
   }
@@ -147,21 +147,21 @@ export class HomeFiles implements Homecomings {
    * asked directly, because its record may be stale.
    */
   private async sizeFor(node: string | undefined, bytes: number): Promise<number | undefined> {
-    const { rooms } = this.init
-    if (node === undefined || bytes <= (rooms.told(node) ?? bytes)) return bytes
+    const { freeSpaces } = this.init
+    if (node === undefined || bytes <= (freeSpaces.told(node) ?? bytes)) return bytes
     // Placement has other reasons against a node that does not answer, and they may be temporary.
-    const room = await rooms.ask(node).catch(() => bytes)
-    if (bytes <= room) return undefined
-    throw new CodedError('files.no_room_there', { node, room: sizeText(room), needed: sizeText(bytes) })
+    const space = await freeSpaces.ask(node).catch(() => bytes)
+    if (bytes <= space) return undefined
+    throw new CodedError('files.no_room_there', { node, room: sizeText(space), needed: sizeText(bytes) })
   }
 
-  async lookAgain({ taskId: task, folder, work }: TaskRecord): Promise<GitState | undefined> {
+  async rescan({ taskId: task, folder, work }: TaskRecord): Promise<GitState | undefined> {
     if (folder === undefined) return undefined
     const { path, also = [], keep, after } = folder
     const checkpoint = filesOf(work)?.checkpoint
     const alsoIfThere = checkpoint === undefined ? also : [...also, checkpoint]
     return (
-      await this.init.client.look({
+      await this.init.client.scan({
         task,
         folder: path,
         also: [],
@@ -187,7 +187,7 @@ export class HomeFiles implements Homecomings {
     record: TaskRecord,
     report: (progress: FilesProgress) => void,
     of?: EarlierAttempt,
-  ): Promise<ComeHome> {
+  ): Promise<DownloadState> {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const execution = resultsIdOf(record, attempt)
     const from = await askForFiles(this.init, attempt.peer, { kind: 'held', execution })
@@ -207,7 +207,7 @@ export class HomeFiles implements Homecomings {
   async bringSoFar(
     record: TaskRecord,
     report: (progress: FilesProgress) => void,
-  ): Promise<ComeHome | undefined> {
+  ): Promise<DownloadState | undefined> {
     const attempt = present(record.attempt, 'the attempt of a task that has started')
     const { peer, nodeId: node } = attempt
     if (this.init.lacksLiveResults(peer)) {
@@ -235,7 +235,7 @@ export class HomeFiles implements Homecomings {
     }
   }
 
-  async bringCheckpoints(record: TaskRecord): Promise<ComeHome | undefined> {
+  async bringCheckpoints(record: TaskRecord): Promise<DownloadState | undefined> {
     const { client, catchUp } = this.init
     const below = filesOf(record.work)?.checkpoint
     const attempt = record.attempt?.started ? record.attempt : (record.earlier?.at(-1) ?? record.attempt)

@@ -17,13 +17,13 @@ import {
 } from '../../../node/index.ts'
 import { connectStream } from '../../../node/peers/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
-import { addHomes, type ComeHome, isFinal } from '../../../task/index.ts'
+import { type DownloadState, isFinal, sumDownloads } from '../../../task/index.ts'
 import { taskNamed } from '../../anywhere/spec.ts'
 import { describePaths } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
 import type { Served, Source } from '../process/index.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
-import { CheckpointKeeper, serveCheckpoints } from './checkpoint-keeper.ts'
+import { CheckpointFetcher, serveCheckpoints } from './checkpoint-fetcher.ts'
 import { Copies } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATHS } from './copy-paths.ts'
@@ -50,7 +50,7 @@ export interface FileTransfers {
 type FilesService = { readonly keeperFiles: KeeperFiles; readonly transfers: FileTransfers }
 
 export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
-  const { dataDir, book, node } = host
+  const { dataDir, registry, node } = host
   const { submitter, membership, features, rights, streams } = node
   const logger = host.logger.child({ room: 'files' })
   const client = new FilesClient({ folder: join(dataDir, 'files'), node: host.identity.nodeId, logger })
@@ -63,33 +63,33 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
     ...{ ...host, ...peerContextOf(host), rights, logger, client, tunnels, scheduler, disk: COPY_PATHS },
     isTooOld: (peer: PeerId) => features.lacks(peer, 'files'),
     lacksLiveResults: (peer: PeerId) => features.lacks(peer, 'live_results'),
-    isAdmin: (peer: PeerId) => book.isAdmin(peer),
+    isAdmin: (peer: PeerId) => registry.isAdmin(peer),
     findTask: (id: TaskId) => submitter.find(id),
     recordOf: (id: TaskId) => submitter.get(id)?.task.record,
-    peerOf: (typed: string) => book.peerOf(nameAmong(typed, book.names()) ?? typed),
-    noSuchNode: (typed: string) => noSuchNode(typed, book.names()),
+    peerOf: (typed: string) => registry.peerOf(nameAmong(typed, registry.names()) ?? typed),
+    noSuchNode: (typed: string) => noSuchNode(typed, registry.names()),
   }
-  const rooms: FreeSpaces = {
+  const freeSpaces: FreeSpaces = {
     told: (name) => {
-      const peer = book.peerOf(name)
+      const peer = registry.peerOf(name)
       return (peer && membership.member(peer)?.record?.files_room_bytes) ?? undefined
     },
     ask: async (name) => (await kept.ask({ on: name, deletes: false })).roomBytes,
   }
-  const keeper = new CheckpointKeeper({ ...parts, unfinished: () => submitter.unfinished() })
-  const home = new HomeFiles({ ...parts, taskIds: unpredictableTaskIds, rooms, catchUp: keeper.catchUp })
+  const keeper = new CheckpointFetcher({ ...parts, unfinished: () => submitter.unfinished() })
+  const home = new HomeFiles({ ...parts, taskIds: unpredictableTaskIds, freeSpaces, catchUp: keeper.catchUp })
   const keeperFiles = new KeeperFiles(parts)
   const offered = (): readonly TaskId[] => [...keeperFiles.offered().keys()]
   const paths = new ServedPaths(parts)
   const jobs = new CopyJobs(parts)
   const taskFiles: WorkerFiles = new WorkerFiles({
     ...parts,
-    makeRoom: () => kept.cleanUp(1).then(({ copies, bytes }) => copies + bytes > 0),
+    makeSpace: () => kept.cleanUp(1).then(({ copies, bytes }) => copies + bytes > 0),
     onEnded: () => kept.taskEnded(),
   })
   const kept = new KeptByNodes({
     ...parts,
-    peers: () => book.list().map(({ peer }) => peer),
+    peers: () => registry.list().map(({ peer }) => peer),
     needs: () => taskFiles.needs(),
     openTasks: () => [...tasksWithFiles(submitter.records()), ...keeperFiles.handed()],
     unfinishedTasks: () => [...submitter.unfinished().map(({ task }) => task.taskId), ...offered()],
@@ -112,7 +112,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
       snapshot: (request) => answerSnapshot(home, client, request),
       results: (id, request) => results(submitter.find(taskId(id)), submitter.membersOf(taskId(id)), request),
     },
-    ...{ taskFiles, homecomings: home, folders: home },
+    ...{ taskFiles, resultDownloads: home, folders: home },
     service: { keeperFiles, transfers: { client, sourceAt: (...at) => sourceAt(parts, ...at), isLostLink } },
     cautions: () =>
       unfetchedCautions(
@@ -187,12 +187,12 @@ async function results(
     (record.folder?.home?.state ?? (record.state === 'running' && does === 'get' ? 'kept' : 'home')) !==
     'home'
   const isArray = task.record.array !== undefined && task.record.folder !== undefined
-  const homes: ComeHome[] = []
-  for (const { homecoming } of isArray ? members.filter(hasFiles) : [whole])
+  const homes: DownloadState[] = []
+  for (const { resultDownload } of isArray ? members.filter(hasFiles) : [whole])
     homes.push(
-      ...[(await (does === 'get' ? homecoming.get(attempt) : homecoming.drop(attempt))) ?? []].flat(),
+      ...[(await (does === 'get' ? resultDownload.get(attempt) : resultDownload.drop(attempt))) ?? []].flat(),
     )
-  const home = homes.length === 0 ? undefined : homes.reduce(addHomes)
+  const home = homes.length === 0 ? undefined : homes.reduce(sumDownloads)
   const view = taskView(task.record)
   return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view
 }

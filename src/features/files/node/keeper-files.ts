@@ -9,7 +9,7 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import { workspaceIdOf } from '../../../node/index.ts'
-import { addHomes, type ComeHome, type FilesProgress } from '../../../task/index.ts'
+import { type DownloadState, type FilesProgress, sumDownloads } from '../../../task/index.ts'
 import { KEEPER_LABEL } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import { askForFiles, dropFiles, type FileLinks, releaseFiles } from './file-links.ts'
@@ -79,11 +79,11 @@ export class KeeperFiles {
       isSnapshot,
     }: { readonly task: TaskId; readonly folder: string; readonly isSnapshot: boolean },
     report: (progress: FilesProgress) => void,
-  ): Promise<ComeHome> {
+  ): Promise<DownloadState> {
     const { client } = this.init
     const workspace = workspaceIdOf(folder)
     const request = { task, folder, node: keeper.name, label: KEEPER_LABEL }
-    let all: ComeHome = { state: 'home', files: 0, bytes: 0, names: [], beside: [], stayed: [] }
+    let all: DownloadState = { state: 'home', files: 0, bytes: 0, names: [], beside: [], stayed: [] }
     for (
       let round = 0, after: string | undefined;
       round < (isSnapshot ? LIMITS.loggedResultsMax : ROUNDS_MAX);
@@ -102,7 +102,7 @@ export class KeeperFiles {
       await dropFiles(this.init, keeper.peer, { ...tree, ...(came && 'hash' in came && { hash: came.hash }) })
       if (came === null || ('isEmpty' in came && came.isEmpty)) break
       after = 'id' in came ? came.id : undefined
-      all = addHomes(all, { ...came.home, state: 'home' })
+      all = sumDownloads(all, { ...came.home, state: 'home' })
     }
     return all
   }

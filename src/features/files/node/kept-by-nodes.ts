@@ -23,7 +23,7 @@ const ALL_COPIES = Number.MAX_SAFE_INTEGER
 const MEASURE_AGAIN_MS = 30_000
 
 interface KeptByNodesInit extends OtherNodesInit {
-  readonly client: Pick<FilesClient, 'kept' | 'cleanUp' | 'roomWhenEmpty'>
+  readonly client: Pick<FilesClient, 'kept' | 'cleanUp' | 'spaceWhenEmpty'>
   readonly rpc: Rpc
   readonly scheduler: Scheduler
   readonly logger: Logger
@@ -50,7 +50,7 @@ export class KeptByNodes {
     this.init = init
     this.nodes = new OtherNodes(init)
     const { rpc, scheduler, transport } = init
-    this.advertise(init.client.roomWhenEmpty())
+    this.advertise(init.client.spaceWhenEmpty())
     rpc.handle(KEPT, (question, from) => {
       const refusal = from === transport.self ? undefined : refusalToServe(init, 'files', from, false)
       if (refusal !== undefined) throw refusal
@@ -109,9 +109,9 @@ export class KeptByNodes {
   private async poll(): Promise<void> {
     try {
       await this.cleanUp(0)
-      const room = this.init.client.roomWhenEmpty()
-      if (room === undefined) await this.measure()
-      else this.advertise(room)
+      const space = this.init.client.spaceWhenEmpty()
+      if (space === undefined) await this.measure()
+      else this.advertise(space)
     } catch (thrown) {
       this.failed(thrown)
     }

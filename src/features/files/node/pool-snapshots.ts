@@ -17,7 +17,7 @@ export async function answerSnapshot(
 ): Promise<SnapshotView> {
   const { folder } = request
   if (does === 'take' && folder !== undefined) {
-    const taken = await home.look({ ...request, attached: false, folder: { ...folder, snapshot: undefined } })
+    const taken = await home.scan({ ...request, attached: false, folder: { ...folder, snapshot: undefined } })
     const { leftOut = [], warnings = [], unsaved } = taken.sent ?? {}
     const ignored = leftOut.flatMap(({ path, because }) =>
       because === 'ignored' || because === 'leads_out' ? path : [],

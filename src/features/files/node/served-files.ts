@@ -28,7 +28,7 @@ interface ServedFilesInit {
   readonly checkpointsOf: (execution: string) => string | undefined
   /** The copy of a running execution whose submitter is no admin, and may read nothing else here. */
   readonly guestCopyOf?: (execution: string) => string | undefined
-  /** Whether an execution of this life of the node has a copy. */
+  /** Whether an execution of this incarnation of the node has a copy. */
   readonly isAtWork: (execution: string) => boolean
   /** Fetches the last checkpoints of the attempt before. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
@@ -88,7 +88,7 @@ export function serveFiles(init: ServedFilesInit): void {
     const id = served.get(keyOf(tree, from))
     served.delete(keyOf(tree, from))
     if (tree.kind === 'gathered' && tree.hash !== undefined)
-      await client.call('noteDownloaded', { copy: workspaceOf(from, tree.workspace), hash: tree.hash })
+      await client.call('recordDownloaded', { copy: workspaceOf(from, tree.workspace), hash: tree.hash })
     if (id !== undefined) await client.stopServing(id)
     if (tree.kind === 'held') init.onReleased(tree.execution)
     // The record of the uploaded folder is kept, because the download of the results needs it.

@@ -16,7 +16,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import type { Command, FilesAlong } from '../../../task/index.ts'
+import type { Command, UploadedFolder } from '../../../task/index.ts'
 import { SETUP_BEGUN, setupFileOf } from '../core/index.ts'
 import { tryRead } from '../process/index.ts'
 
@@ -41,7 +41,7 @@ exec "$@"
 export function afterSetup(
   command: Command,
   folder: string,
-  { run, when }: NonNullable<FilesAlong['setup']>,
+  { run, when }: NonNullable<UploadedFolder['setup']>,
 ): Command {
   const file = setupFileOf(folder)
   const hash = createHash('sha256')

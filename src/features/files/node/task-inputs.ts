@@ -70,7 +70,7 @@ export class TaskInputs {
       starts > 0 && shared === undefined
         ? [`${record.name ?? `task ${task}`} was restarted on ${attempt?.nodeId}, ${beginning}`]
         : []
-    for (const id of [task, partOf]) this.note(id, [...warnings, ...newer, ...restart])
+    for (const id of [task, partOf]) this.addWarnings(id, [...warnings, ...newer, ...restart])
     return { ...served, warnings, ...(resumes && { resumes: resultsIdOf(record, last) }) }
   }
 
@@ -83,7 +83,7 @@ export class TaskInputs {
       resultsIdOf(names, attempt) === execution
     const untilMs = scheduler.now() + LIMITS.memberResultsAwaitedMsMax
     while (other !== undefined && isRunning(other.task.record) && scheduler.now() < untilMs)
-      await Promise.race([other.news(), sleep(scheduler, POLL_MS)])
+      await Promise.race([other.nextChange(), sleep(scheduler, POLL_MS)])
   }
 
   /** A machine that is off is not waited for. @returns the tasks whose results are still missing. */
@@ -91,11 +91,11 @@ export class TaskInputs {
     const { submitter, transport, scheduler, clock } = this.init
     const submitted = (one: TaskRecord): number =>
       ((one.partOf && submitter.get(one.partOf)?.task.record) ?? one).createdUnixMs
-    const isMissing = ({ task: { record: one }, homecoming }: Submission): boolean =>
+    const isMissing = ({ task: { record: one }, resultDownload }: Submission): boolean =>
       (one.folder?.home?.state !== 'home' || one.earlier !== undefined) &&
       one.folder?.path === record.folder?.path &&
-      (homecoming.isExpected ||
-        homecoming.sharedAttempts.length > 0 ||
+      (resultDownload.isExpected ||
+        resultDownload.sharedAttempts.length > 0 ||
         (one.state === 'completed' && one.folder?.home?.state === 'kept')) &&
       submitted(one) <= submitted(record)
     const missing = submitter.all().filter(isMissing)
@@ -112,14 +112,14 @@ export class TaskInputs {
       const isThere = (peer = attempt?.peer ?? transport.self): boolean =>
         peer === transport.self || transport.isConnected(peer)
       const arrived =
-        isThere() && (other.isEnded ? other.home() : other.homecoming.getShared()).then(() => true)
+        isThere() && (other.isEnded ? other.home() : other.resultDownload.getShared()).then(() => true)
       while (isThere() && clock.wall() < untilMs)
         if (await Promise.race([arrived, sleep(scheduler, POLL_MS)])) break
     }
     return missing.filter(isMissing).map(({ task }) => task.taskId)
   }
 
-  private note(id: TaskId | undefined, more: readonly string[]): void {
+  private addWarnings(id: TaskId | undefined, more: readonly string[]): void {
     const submission = id && this.init.submitter.get(id)
     const known = submission?.task.record.folder?.warnings ?? []
     const warnings = [...new Set([...known, ...more])].slice(0, LIMITS.folderWarningsMax)

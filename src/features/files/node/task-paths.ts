@@ -112,7 +112,7 @@ export function taskPaths({
         to === posix.resolve(folder, path) &&
         !path.startsWith('../')
       )
-        await client.call('noteCopied', { task: name, folder, to })
+        await client.call('recordCopied', { task: name, folder, to })
     }
     return { node, path: found + end, onCopiedHere }
   }

@@ -43,7 +43,7 @@ interface WorkerFilesInit extends FileLinks {
   readonly scheduler: Scheduler
   readonly logger: Logger
   /** Deletes copies that no command needs. @returns whether there were any. */
-  readonly makeRoom: () => Promise<boolean>
+  readonly makeSpace: () => Promise<boolean>
   readonly onEnded: () => void
   readonly isAdmin?: (peer: PeerId) => boolean
 }
@@ -89,9 +89,11 @@ export class WorkerFiles implements TaskFiles {
       ...(git && { POPULI_GIT_COMMIT: git.commit, POPULI_GIT_DIRTY: git.isDirty ? '1' : '0' }),
       ...command.env,
     }
-    const along = filesOf(present((around ?? record).work, 'the work of what runs'))
-    const inside = { ...command, env, cwd: join(root, along?.inside ?? ''), at_home: false }
-    return around === undefined && along?.setup !== undefined ? afterSetup(inside, root, along.setup) : inside
+    const uploaded = filesOf(present((around ?? record).work, 'the work of what runs'))
+    const inside = { ...command, env, cwd: join(root, uploaded?.inside ?? ''), at_home: false }
+    return around === undefined && uploaded?.setup !== undefined
+      ? afterSetup(inside, root, uploaded.setup)
+      : inside
   }
 
   foldersOf(record: OfferRecord): readonly string[] {
@@ -122,7 +124,7 @@ export class WorkerFiles implements TaskFiles {
         return await this.fill(record, hear, signal)
       } catch (thrown) {
         const error = toCodedError(thrown)
-        if (error.code === 'files.no_room' && !signal.aborted && (await this.init.makeRoom())) continue
+        if (error.code === 'files.no_room' && !signal.aborted && (await this.init.makeSpace())) continue
         if (error.code === 'files.changed' && !signal.aborted && ++changes < CHANGED_TRIES_MAX) continue
         const timeoutMs = retryTimeoutMs(error)
         if (signal.aborted || scheduler.now() - heardAt >= timeoutMs) {
@@ -269,7 +271,7 @@ export class WorkerFiles implements TaskFiles {
       )
       releaseFiles(this.init, record.submitter, tree)
       if (checkpoint !== undefined) await this.restore(record, checkpoint, report, signal)
-      return { ...copy, notes: [...warnings, ...(copy.notes ?? [])] }
+      return { ...copy, notices: [...warnings, ...(copy.notices ?? [])] }
     })
     if (checkpoint !== undefined) {
       this.watchCheckpoints(
@@ -280,7 +282,7 @@ export class WorkerFiles implements TaskFiles {
       )
     }
     this.folders.set(executionIdOf(record), filled)
-    return filled.notes ?? []
+    return filled.notices ?? []
   }
 }
 

@@ -15,7 +15,7 @@ import {
 import { rm } from 'node:fs/promises'
 import { chdir, cwd } from 'node:process'
 import { promisify } from 'node:util'
-import { CodedError, fileTrouble } from '../../../base/index.ts'
+import { CodedError, describeFileError } from '../../../base/index.ts'
 
 /** Returns undefined if the path does not exist. A symbolic link is followed only with `statSync`. */
 export function statIfExists(path: string, stat = lstatSync): Stats | undefined {
@@ -118,7 +118,7 @@ export function nameMachine(name: string): void {
 
 /** @param cause an error of the system, or the reason in words. */
 export function readError(cause: unknown, path: string): CodedError {
-  const reason = typeof cause === 'string' ? cause : fileTrouble(cause)
+  const reason = typeof cause === 'string' ? cause : describeFileError(cause)
   return new CodedError('files.unreadable', { path, node: machine, reason }, { cause })
 }
 
@@ -141,7 +141,7 @@ export const fullDiskOr = (cause: unknown, path: string): unknown =>
 export function writeError(cause: unknown, path: string): unknown {
   if (!(cause instanceof Error) || cause instanceof CodedError || !('code' in cause)) return cause
   if (FULL.includes(codeOf(cause))) return new CodedError('files.disk_full', { path }, { cause })
-  return new CodedError('files.unwritable', { path, reason: fileTrouble(cause) }, { cause })
+  return new CodedError('files.unwritable', { path, reason: describeFileError(cause) }, { cause })
 }
 
 /** The name of a folder for an id. An id can have any characters, and must not lead anywhere else. */

@@ -88,8 +88,8 @@ export class FilesClient {
   }
 
   /** Scans the user's folder, and keeps the result until `forget`. */
-  look(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary> {
-    return this.call('look', request, { signal })
+  scan(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary> {
+    return this.call('scan', request, { signal })
   }
 
   /** Repeated calls for the same tree give the same answer while it is served. */
@@ -152,7 +152,7 @@ export class FilesClient {
   }
 
   /** The free space for files while the node keeps none. This does not start the process. */
-  roomWhenEmpty(): number | undefined {
+  spaceWhenEmpty(): number | undefined {
     const { folder } = this.init
     return existsSync(folder)
       ? undefined

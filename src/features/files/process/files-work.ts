@@ -62,7 +62,7 @@ export class FilesWork {
   private readonly operations: Operations = {
     listenOn: ({ hosts }) => this.server.listenOn(hosts),
     doubtHost: ({ host }) => doubtHost(host),
-    look: (request) => this.look(request),
+    scan: (request) => this.scan(request),
     edits: (request) => new Snapshots(this.store).edits(request),
     join: (request) => this.copies.join(request),
     receiveSnapshot: (request, running) => receiveSnapshot(this.store, request, running),
@@ -72,15 +72,15 @@ export class FilesWork {
     fill: (request, running) => this.copies.fill(request, running),
     updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
     bringGathered: (request, running) => bringGathered(this.downloads, request, running),
-    noteDownloaded: (request) => this.keeperCopies.noteDownloaded(request),
+    recordDownloaded: (request) => this.keeperCopies.recordDownloaded(request),
     restore: (request, running) => this.copies.restore(request, running),
     collect: (request) => this.copies.collect(request),
     locate: (request) => this.copies.locate(request),
     bringHome: (request, running) => this.downloads.bring(request, running),
     placeCheckpoints: (request) => this.downloads.placeCheckpoints(request),
     copy: (request, running) => this.copy(request, running),
-    noteCopied: (request) =>
-      this.downloads.noteCopied(
+    recordCopied: (request) =>
+      this.downloads.recordCopied(
         request,
         PlacedTree.read(join(this.recordsOf(request.to), 'placed'))?.entries ?? [],
       ),
@@ -116,8 +116,8 @@ export class FilesWork {
     }
   }
 
-  private async look(request: ScanRequest): Promise<ScanSummary> {
-    const summary = await new Snapshots(this.store).look(request, this.keeperCopies.gitOf(request.folder))
+  private async scan(request: ScanRequest): Promise<ScanSummary> {
+    const summary = await new Snapshots(this.store).scan(request, this.keeperCopies.gitOf(request.folder))
     this.folders.forget(request.task)
     return summary
   }

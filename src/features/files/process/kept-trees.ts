@@ -9,7 +9,7 @@ import { folderNameOf, removeTree, tryRead, writeWhole } from './disk.ts'
 import { staysSchema } from './operations.ts'
 import { aboutSchema, submittedSchema } from './transfer/wire.ts'
 
-const notesSchema = z.object({
+const noticesSchema = z.object({
   about: aboutSchema.optional(),
   snapshot: submittedSchema
     .extend({
@@ -30,15 +30,15 @@ const notesSchema = z.object({
   /** The paths that the command has written and that stay in its copy. */
   stays: z.array(staysSchema).optional(),
 })
-type Notes = Readonly<z.infer<typeof notesSchema>>
+type Notices = Readonly<z.infer<typeof noticesSchema>>
 
-const treeSchema = notesSchema.extend({
+const treeSchema = noticesSchema.extend({
   folder: z.string(),
   manifest: bytesSchema,
   deleted: z.array(z.string()),
 })
 
-export interface KeptTree extends Notes {
+export interface KeptTree extends Notices {
   /** Where its files lie. */
   readonly folder: string
   readonly entries: readonly Entry[]

@@ -150,7 +150,7 @@ const keptSchema = z.strictObject({
 })
 
 export const OPERATIONS = {
-  look: {
+  scan: {
     request: z.strictObject({
       task: z.string(),
       folder: z.string(),
@@ -213,7 +213,7 @@ export const OPERATIONS = {
       ...size,
       git: gitStateSchema.optional(),
       /** Sentences for the user: how the copy differs from the folder as it was submitted. */
-      notes: paths.optional(),
+      notices: paths.optional(),
     }),
   },
   /** Lets an execution use the copy of another one. */
@@ -250,7 +250,7 @@ export const OPERATIONS = {
     result: z.strictObject({ home: homeSchema, hash: z.string(), isEmpty: z.boolean() }),
   },
   /** The owner has placed the tree with this hash. */
-  noteDownloaded: { request: z.strictObject({ copy: z.string(), hash: z.string() }), result: z.null() },
+  recordDownloaded: { request: z.strictObject({ copy: z.string(), hash: z.string() }), result: z.null() },
   /** Puts the checkpoints of earlier attempts into the folder `below` of a copy. */
   restore: {
     request: z.strictObject({ execution: z.string(), below: z.string(), from: sourceSchema }),
@@ -291,7 +291,7 @@ export const OPERATIONS = {
   /** Puts the checkpoints that are kept for a task into the folder `below` of the user's folder. */
   placeCheckpoints: { request: z.strictObject({ ...homeRequest, below: z.string() }), result: homeSchema },
   /** Records that the files which `copy` has put at `to` are early versions of a running task's results. */
-  noteCopied: {
+  recordCopied: {
     request: z.strictObject({ task: z.string(), folder: z.string(), to: z.string() }),
     result: z.null(),
   },
@@ -374,8 +374,8 @@ type Sent<Value> = Value extends readonly (infer Item)[]
     ? { readonly [Key in keyof Value]: Sent<Value[Key]> }
     : Value
 
-export type ScanRequest = Request<'look'>
-export type ScanSummary = Result<'look'>
+export type ScanRequest = Request<'scan'>
+export type ScanSummary = Result<'scan'>
 export type FillRequest = Request<'fill'>
 export type Filled = Result<'fill'>
 export type Held = Result<'collect'>

@@ -63,7 +63,7 @@ async function absence(cli: Cli, node: string, options: AbsenceOptions): Promise
   if (forMs !== undefined && !wait) return cli.answer(first, () => begun)
   if (wait && first.state === 'away') await cli.say(`${begun}Ctrl-C ends only the waiting.\n`)
   const view = wait ? await untilVerdict(cli, first) : first
-  await cli.answer(view, () => absenceText(view, cli.look))
+  await cli.answer(view, () => absenceText(view, cli.display))
   if (view.state !== 'passed' && (wait || !end))
     cli.exitCode = view.state === 'failed' ? EXIT_FAILED : EXIT_NOT_YET
 }
@@ -98,7 +98,7 @@ type Evidence = NonNullable<AbsenceView['evidence']>
 const awayText = ({ node, observer, fromUnixMs, forMs }: AbsenceView): string =>
   `${node} is away until ${moment(fromUnixMs + forMs)}, and ${observer} watches the mesh`
 
-function absenceText(view: AbsenceView, look: { readonly paint: Paint }): string {
+function absenceText(view: AbsenceView, display: { readonly paint: Paint }): string {
   const { node, state, evidence, failures, fromUnixMs } = view
   const verdicts = {
     away: [`none yet: ${awayText(view)}`, 'yellow'],
@@ -115,7 +115,7 @@ function absenceText(view: AbsenceView, look: { readonly paint: Paint }): string
       ['trouble', failures.length === 0 ? undefined : failures.join('\n')],
       ['verdict', verdict, colour],
     ],
-    look,
+    display,
   )
 }
 

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { appendFile, cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join, sep } from 'node:path'
-import { CodedError, fileTrouble, type TaskId } from '../../../base/index.ts'
+import { CodedError, describeFileError, type TaskId } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { CORE_CALLS, type StatusView, toJson } from '../../../node/control/index.ts'
 import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
@@ -31,7 +31,7 @@ export async function writeArchive(cli: Cli, path: string, status: StatusView): 
     return { path, tasks: tasks.length, events: events.length }
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
-    throw new CodedError('leave.no_archive', { path, reason: fileTrouble(cause) }, { cause })
+    throw new CodedError('leave.no_archive', { path, reason: describeFileError(cause) }, { cause })
   }
 }
 

@@ -43,7 +43,7 @@ export class AbsenceControl {
   }
 
   async ask(request: AbsenceRequest): Promise<AbsenceView> {
-    const machine = this.init.book.find(request.node)
+    const machine = this.init.registry.find(request.node)
     if (request.does === 'begin') return this.begin(machine, request)
     return request.does === 'end' ? this.end(machine) : this.show(machine)
   }
@@ -126,8 +126,8 @@ export class AbsenceControl {
   }
 
   private adminsBeside(machine: Machine): readonly Candidate[] {
-    const { node, book } = this.init
-    return node.queue.members().filter(({ peer }) => peer !== machine.peer && book.isAdmin(peer))
+    const { node, registry } = this.init
+    return node.queue.members().filter(({ peer }) => peer !== machine.peer && registry.isAdmin(peer))
   }
 
   /** Every machine may see and end its own absence, so the table of roles lets the call through. */

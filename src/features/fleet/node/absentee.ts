@@ -23,13 +23,13 @@ export class Absentee {
   private arrival: { readonly askedAt: number; tookMs?: number } | undefined
 
   constructor(init: AbsenteeInit, observer: Pick<Observer, 'watched'>) {
-    const { self, book, ownAbsence, audit } = init
+    const { self, registry, ownAbsence, audit } = init
     this.init = init
     init.node.rpc.handle(WHERE, () => this.whereabouts())
     init.node.rpc.handle(LEAVE, async ({ forMs }, from) => {
       if (observer.watched !== undefined)
         throw new CodedError('absence.under_way', { node: observer.watched })
-      const by = present(book.nodeIdOf(from), 'the name of an admin')
+      const by = present(registry.nodeIdOf(from), 'the name of an admin')
       await ownAbsence.begin({ node: self.nodeId, observer: by, forMs })
       this.arrival = undefined
       audit.record({ who: `machine ${by}`, action: 'absence.leave', subject: durationText(forMs) })
@@ -52,8 +52,8 @@ export class Absentee {
 
   /** Only admins keep the log. The others just have to find the leader. */
   private async isUpToDate(): Promise<boolean> {
-    const { node, book, self } = this.init
-    if (book.isAdmin(self.peer)) return (await orNothing(this.init.schedules().catchUp())) === true
+    const { node, registry, self } = this.init
+    if (registry.isAdmin(self.peer)) return (await orNothing(this.init.schedules().catchUp())) === true
     return (await orNothing(node.client.view(LEADER_MS))) !== undefined
   }
 }

@@ -36,7 +36,7 @@ export class Dependents {
 
   async of(request: DependsRequest): Promise<DependsView> {
     const { init } = this
-    const subject = init.book.find(request.node)
+    const subject = init.registry.find(request.node)
     const [told, { schedules }] = await Promise.all([
       this.told(subject),
       init.schedules().ask({ does: 'list' }),
@@ -53,13 +53,15 @@ export class Dependents {
 
   /** The part that the machines report. */
   async told(subject: Machine): Promise<DependsView> {
-    const { node, book } = this.init
+    const { node, registry } = this.init
     // A machine with the role worker has no tasks of its own.
     const others = node.membership
       .members()
       .filter(
         ({ peer }) =>
-          peer !== subject.peer && book.roleOf(peer) !== 'worker' && !node.orders.standing(peer).isRetired,
+          peer !== subject.peer &&
+          registry.roleOf(peer) !== 'worker' &&
+          !node.orders.adminState(peer).isRetired,
       )
     const machines = [...others, subject]
     const answers = await askAll(this.init, machines, NEEDS, subject)

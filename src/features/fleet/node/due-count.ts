@@ -2,7 +2,7 @@
 
 import type { EndedRun, Schedule } from '../../../authority/index.ts'
 import { PUNCTUAL_MS, type ScheduleView } from '../../schedules/spec.ts'
-import { type Watch, withTrouble } from './verdict.ts'
+import { type Watch, withProblem } from './verdict.ts'
 
 export const newestRuns = (rows: readonly Schedule[]): Watch['counted'] =>
   rows.map(({ name, ended: [newest] }) => ({ name, run: newest?.number ?? 0, times: newest?.times ?? 1 }))
@@ -36,7 +36,7 @@ function withRun(watch: Watch, name: string, run: EndedRun, times: number): Watc
 /** Adds the due times that have no result when the absence ends. One that has only just come does not count. */
 export function withOpenTimes(before: Watch, schedules: readonly ScheduleView[], nowUnixMs: number): Watch {
   let watch = before
-  for (const { name, runs, dueSinceUnixMs, obstacle, machines } of schedules) {
+  for (const { name, runs, dueSinceUnixMs, obstacle: blocker, machines } of schedules) {
     const [newest] = runs
     if (newest?.state === 'running' && newest.node !== watch.node) {
       if (newest.dueUnixMs !== undefined) watch = withTimes(watch, name, 1)
@@ -46,15 +46,15 @@ export function withOpenTimes(before: Watch, schedules: readonly ScheduleView[],
     const due = isOpen ? newest.dueUnixMs : dueSinceUnixMs
     if (due === undefined) continue
     if (machines.join() === watch.node) watch = withTimes(watch, name, 1, `waited for ${watch.node}`)
-    else if (obstacle !== undefined && nowUnixMs - due > PUNCTUAL_MS)
-      watch = withTimes(watch, name, 1, `could not run (${obstacle})`)
+    else if (blocker !== undefined && nowUnixMs - due > PUNCTUAL_MS)
+      watch = withTimes(watch, name, 1, `could not run (${blocker})`)
   }
   return watch
 }
 
-function withTimes(watch: Watch, name: string, times: number, trouble?: string): Watch {
+function withTimes(watch: Watch, name: string, times: number, problem?: string): Watch {
   const { all, ran } = watch.dueTimes
-  if (trouble === undefined) return { ...watch, dueTimes: { all: all + times, ran: ran + times } }
+  if (problem === undefined) return { ...watch, dueTimes: { all: all + times, ran: ran + times } }
   const schedule = `the schedule ${name}`
-  return withTrouble({ ...watch, dueTimes: { all: all + times, ran } }, schedule, `${schedule} ${trouble}`)
+  return withProblem({ ...watch, dueTimes: { all: all + times, ran } }, schedule, `${schedule} ${problem}`)
 }

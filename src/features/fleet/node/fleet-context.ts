@@ -1,7 +1,7 @@
 /** The parts of the node that `populi depends` and `populi absence` use, and how they ask other machines. */
 
 import { type Clock, CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
-import type { MeshNode, RosterBook } from '../../../node/index.ts'
+import type { MemberRegistry, MeshNode } from '../../../node/index.ts'
 import type { PeerRequest } from '../../../node/peers/index.ts'
 import type { SchedulesView } from '../../schedules/spec.ts'
 
@@ -12,7 +12,7 @@ export interface Machine {
 
 export interface FleetContext {
   readonly self: Machine
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly clock: Clock
   readonly node: MeshNode
   readonly schedules: () => {

@@ -32,7 +32,7 @@ export function keptWork(records: readonly TaskRecord[], fromUnixMs: number, bac
     ranOffline: offline.length,
     kept: kept.length,
     startedOnce: kept.filter((task) => task.starts > 0 && !isRepeated(task)).length,
-    troubles: kept.flatMap(troubleOf).slice(0, LIMITS.absenceTroublesMax).map(shortened),
+    troubles: kept.flatMap(problemOf).slice(0, LIMITS.absenceProblemsMax).map(shortened),
     isSettled: !kept.some(
       (task) => isOnItsWay(task) || (task.state === 'queued' && OUT_OF_REACH.has(task.reason)),
     ),
@@ -45,7 +45,7 @@ const isOnItsWay = ({ state }: TaskRecord): boolean =>
 const isRepeated = ({ starts, retries }: TaskRecord): boolean => starts > 1 + (retries?.failedOn.length ?? 0)
 
 /** A command that fails by itself is no fault of the mesh. */
-function troubleOf(task: TaskRecord): readonly string[] {
+function problemOf(task: TaskRecord): readonly string[] {
   const { taskId, starts, state, outcome } = task
   if (isRepeated(task)) return [`task ${taskId} was started ${starts} times`]
   const isLost = state === 'failed' && outcome === undefined

@@ -113,11 +113,11 @@ function needForUnfetchedResults(
 }
 
 /** A worker keeps an ended task until its submitter, which may be off, has the result. */
-function needsForRemoteTasks({ node, self, book }: FleetContext): readonly Need[] {
-  const { live, ended } = node.worker.book
+function needsForRemoteTasks({ node, self, registry }: FleetContext): readonly Need[] {
+  const { live, ended } = node.worker.attemptTable
   return [...live, ...ended].flatMap(({ ended: hasEnded, task: { submitter, record } }): Need | [] => {
-    if (submitter === self.peer || !book.isAdmitted(submitter)) return []
-    const owner = book.nameOf(submitter)
+    if (submitter === self.peer || !registry.isAdmitted(submitter)) return []
+    const owner = registry.nameOf(submitter)
     return {
       ...{ kind: hasEnded ? 'results' : 'task', name: String(record.taskId), when: 'off' },
       message: `task ${record.taskId} of ${owner} ${hasEnded ? 'has its result only' : 'runs'} on ${self.nodeId}`,
@@ -142,7 +142,10 @@ function needsForModels({ nodeId }: Machine, models: readonly ModelView[]): read
   }))
 }
 
-export function needsForVote({ node, self, book }: FleetContext, { peer, nodeId }: Machine): readonly Need[] {
+export function needsForVote(
+  { node, self, registry }: FleetContext,
+  { peer, nodeId }: Machine,
+): readonly Need[] {
   const { voters } = node.core.status.committedConfiguration
   const others = voters.filter((voter) => voter !== peer)
   const missing = others.filter((voter) => voter !== self.peer && !node.membership.isThere(voter))
@@ -153,7 +156,7 @@ export function needsForVote({ node, self, book }: FleetContext, { peer, nodeId 
       message: `the voters have no majority without ${nodeId}, so tasks that are not bound and schedules without --on stop`,
       hint:
         missing.length > 0
-          ? `start ${missing.map((voter) => book.nameOf(voter)).join(' or ')}`
+          ? `start ${missing.map((voter) => registry.nameOf(voter)).join(' or ')}`
           : `let three machines vote, or give ${nodeId} the fleet role workstation, so that another admin takes its vote`,
     },
   ]

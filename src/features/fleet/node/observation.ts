@@ -7,7 +7,7 @@ import type { Dependents } from './dependents.ts'
 import { withEndedRuns, withOpenTimes } from './due-count.ts'
 import { type FleetContext, orNothing, REQUEST_TIMEOUT_MS } from './fleet-context.ts'
 import { LEAVE_MS } from './own-absence.ts'
-import { returnMsMax, type Watch, withTrouble } from './verdict.ts'
+import { returnMsMax, type Watch, withProblem } from './verdict.ts'
 
 /** A long absence has a trial each minute, and a short one about this many. */
 const TRIALS = 20
@@ -43,7 +43,7 @@ export class Observation {
     const state = (await this.whereabouts())?.state
     this.count()
     const { node, awayMs, forMs } = this.watch
-    if (state === 'cut') this.trouble('connections', `${node} could be reached while it was away`)
+    if (state === 'cut') this.reportProblem('connections', `${node} could be reached while it was away`)
     if (state === 'back' || awayMs >= forMs) await this.close()
     else if (state !== 'leaving' && awayMs >= this.nextTrialMs) {
       this.nextTrialMs = awayMs + Math.min(forMs / TRIALS, TRIAL_EVERY_MS_MAX)
@@ -108,7 +108,7 @@ export class Observation {
       if (!(thrown instanceof CodedError)) throw thrown
       if (timeoutMs < TRIAL_MS || thrown.code === 'node.stopping') return
       this.countLease(0)
-      this.trouble('leases', `a trial lease was refused at ${momentText(at)}: ${thrown.message}`)
+      this.reportProblem('leases', `a trial lease was refused at ${momentText(at)}: ${thrown.message}`)
     }
   }
 
@@ -119,10 +119,10 @@ export class Observation {
 
   private async findWaiting(): Promise<void> {
     const { needs } = await this.init.dependents.told({ peer: this.watch.peer, nodeId: this.watch.node })
-    for (const { when, name, message } of needs) if (when === 'off') this.trouble(name, message)
+    for (const { when, name, message } of needs) if (when === 'off') this.reportProblem(name, message)
   }
 
-  private trouble(about: string, sentence: string): void {
-    this.watch = withTrouble(this.watch, about, sentence)
+  private reportProblem(about: string, sentence: string): void {
+    this.watch = withProblem(this.watch, about, sentence)
   }
 }

@@ -23,9 +23,9 @@ export const watchSchema = absenceSchema
 export type Watch = Readonly<z.infer<typeof watchSchema>>
 
 /** Only the first failure for each subject is kept. */
-export function withTrouble(watch: Watch, about: string, sentence: string): Watch {
+export function withProblem(watch: Watch, about: string, sentence: string): Watch {
   const { troubles } = watch
-  if (troubles.length >= LIMITS.absenceTroublesMax || troubles.some((one) => one.about === about))
+  if (troubles.length >= LIMITS.absenceProblemsMax || troubles.some((one) => one.about === about))
     return watch
   return { ...watch, troubles: [...troubles, { about, text: shortened(sentence) }] }
 }

@@ -99,7 +99,7 @@ async function tell(cli: Cli, notice: ForwardNotice): Promise<void> {
       return
     }
     case 'trouble':
-      return say(cli, troubleText(notice), 'yellow')
+      return say(cli, problemText(notice), 'yellow')
     case 'task_ended':
       return say(cli, `task ${notice.taskId} has ended, and the forward with it`, 'green')
     default:
@@ -107,7 +107,7 @@ async function tell(cli: Cli, notice: ForwardNotice): Promise<void> {
   }
 }
 
-function troubleText(notice: Extract<ForwardNotice, { type: 'trouble' }>): string {
+function problemText(notice: Extract<ForwardNotice, { type: 'trouble' }>): string {
   const { reason, node = 'the other machine' } = notice
   switch (reason) {
     case 'nothing_listens':

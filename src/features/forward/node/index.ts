@@ -8,7 +8,7 @@ import type { FORWARD_CALLS } from '../spec.ts'
 import { type ForwardedTask, Forwards } from './forwards.ts'
 
 export function create(host: Host): Parts<typeof FORWARD_CALLS> {
-  const { config, book, node, network, hooks } = host
+  const { config, registry, node, network, hooks } = host
   const urls = (): readonly string[] => [
     ...network.addresses(),
     ...host.facadeUrls(),
@@ -16,10 +16,10 @@ export function create(host: Host): Parts<typeof FORWARD_CALLS> {
   ]
   const forwards = new Forwards({
     ...peerContextOf(host),
-    isAdmin: (peer) => book.isAdmin(peer),
+    isAdmin: (peer) => registry.isAdmin(peer),
     hasTaskHere: (peer) => node.worker.runningFor(peer).length > 0,
-    peerOf: (name) => book.peerOf(name),
-    noSuchNode: (name) => noSuchNode(name, book.names()),
+    peerOf: (name) => registry.peerOf(name),
+    noSuchNode: (name) => noSuchNode(name, registry.names()),
     findTask: (id) => node.submitter.get(id) ?? followElsewhere(host, id),
     isTooOld: (peer) => node.features.lacks(peer, 'forwards'),
     nodePorts: () => [config.peerPort, config.facadePort, ...urls().flatMap(portsIn)],
@@ -28,7 +28,7 @@ export function create(host: Host): Parts<typeof FORWARD_CALLS> {
     handlers: {
       forward: async (request, ...reader) => {
         const to = host.core.existing(request.to)
-        const task = book.peerOf(to) === undefined ? await taskNamed(host.control, to) : undefined
+        const task = registry.peerOf(to) === undefined ? await taskNamed(host.control, to) : undefined
         return forwards.run({ ...request, to: task ?? to }, ...reader)
       },
     },
@@ -40,7 +40,7 @@ export function create(host: Host): Parts<typeof FORWARD_CALLS> {
 const VIEW_AGE_MS = 2000
 
 /** The task of another machine. Reading its record asks for a newer one, so nothing is left to stop. */
-async function followElsewhere({ control, scheduler, book }: Host, id: TaskId): Promise<ForwardedTask> {
+async function followElsewhere({ control, scheduler, registry }: Host, id: TaskId): Promise<ForwardedTask> {
   const client = control.as('node', CORE_CALLS)
   let view = await client.task(id)
   let askedAt = scheduler.now()
@@ -52,7 +52,7 @@ async function followElsewhere({ control, scheduler, book }: Host, id: TaskId): 
   const task = {
     get record() {
       if (scheduler.now() - askedAt > VIEW_AGE_MS) void renew()
-      const peer = view.node && book.peerOf(view.node)
+      const peer = view.node && registry.peerOf(view.node)
       return { state: view.state, attempt: peer && { peer } }
     },
   }

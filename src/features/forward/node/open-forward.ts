@@ -13,7 +13,7 @@ import {
 } from '../../../base/index.ts'
 import { CHECK_MS, type PeerContext, refusalToUse, WANTED_MS } from '../../../node/index.ts'
 import { ANSWERS, firstBytes, HEADER_CHARS, ignoreFailures, join, reset } from '../../../node/peers/index.ts'
-import type { ForwardNotice, ForwardRequest, ForwardTrouble } from '../spec.ts'
+import type { ForwardNotice, ForwardProblem, ForwardRequest } from '../spec.ts'
 import { type LocalListener, listenOnPort, listenOnSocket } from './local-listener.ts'
 import { CLOSE_FORWARD, OPEN_FORWARD } from './messages.ts'
 
@@ -41,7 +41,7 @@ export class OpenForward {
   private readonly ending = new AbortController()
   /** The node that knows this forward. */
   private knownTo: PeerId | undefined
-  private lastTrouble: ForwardTrouble | undefined
+  private lastProblem: ForwardProblem | undefined
   localPort: number | undefined
 
   constructor(init: OpenForwardInit) {
@@ -53,7 +53,7 @@ export class OpenForward {
   async run(signal: AbortSignal): Promise<void> {
     const { request, scheduler } = this.init
     const { taskId, peer } = this.init.target()
-    const trouble = peer === undefined ? 'task_not_running' : await this.introduce(peer).catch(unreachableOr)
+    const problem = peer === undefined ? 'task_not_running' : await this.introduce(peer).catch(unreachableOr)
     const listener = await this.listen()
     this.localPort = listener.port
     const stop = (): void => this.end.resolve()
@@ -64,7 +64,7 @@ export class OpenForward {
     try {
       const { port, socket } = request
       this.tell({ type: 'open', node: this.nameOf(peer), port, taskId, localPort: listener.port, socket })
-      if (trouble !== undefined) this.tellTrouble(trouble)
+      if (problem !== undefined) this.tellProblem(problem)
       await this.end.promise
       this.record('link:forward_closed', this.knownTo)
     } catch (thrown) {
@@ -149,14 +149,14 @@ export class OpenForward {
     const stream = isFull ? 'too_many_connections' : await this.dial()
     if (typeof stream === 'string') {
       reset(socket)
-      this.tellTrouble(stream)
+      this.tellProblem(stream)
       return
     }
-    this.lastTrouble = undefined
+    this.lastProblem = undefined
     join(socket, stream)
   }
 
-  private async dial(): Promise<Duplex | ForwardTrouble> {
+  private async dial(): Promise<Duplex | ForwardProblem> {
     try {
       // The other node may have been restarted, and then does not know the forward.
       return (await this.dialOnce()) ?? (await this.dialOnce()) ?? 'unreachable'
@@ -172,7 +172,7 @@ export class OpenForward {
   }
 
   /** `undefined` when the other node does not know this forward. */
-  private async dialOnce(): Promise<Duplex | ForwardTrouble | undefined> {
+  private async dialOnce(): Promise<Duplex | ForwardProblem | undefined> {
     const { peer } = this.init.target()
     if (peer === undefined) return 'task_not_running'
     if (this.knownTo !== peer) await this.introduce(peer)
@@ -192,9 +192,9 @@ export class OpenForward {
     return undefined
   }
 
-  private tellTrouble(reason: ForwardTrouble): void {
-    if (this.lastTrouble === reason || this.ending.signal.aborted) return
-    this.lastTrouble = reason
+  private tellProblem(reason: ForwardProblem): void {
+    if (this.lastProblem === reason || this.ending.signal.aborted) return
+    this.lastProblem = reason
     const { target, request } = this.init
     this.tell({ type: 'trouble', node: this.nameOf(target().peer), port: request.port, reason })
   }

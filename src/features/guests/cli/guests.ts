@@ -30,12 +30,12 @@ export function addGuests(cli: Cli, program: Command): void {
     .argument('[node]', 'name of the submitter')
 }
 
-function textOf({ lends, obstacle, submitters }: GuestsView): string {
-  const guest = obstacle === undefined ? 'its tasks run in a sandbox' : 'its tasks are refused'
+function textOf({ lends, obstacle: blocker, submitters }: GuestsView): string {
+  const guest = blocker === undefined ? 'its tasks run in a sandbox' : 'its tasks are refused'
   const lines = [
-    obstacle === undefined
+    blocker === undefined
       ? 'The sandbox for guests works on this machine.'
-      : `This machine takes no guests, because ${printable(obstacle.cause)}.\n${capital(obstacle.hint)}.`,
+      : `This machine takes no guests, because ${printable(blocker.cause)}.\n${capital(blocker.hint)}.`,
     ...submitters.map(({ nodeId, isTrusted }) =>
       isTrusted
         ? `${nodeId} is trusted: its tasks can read the key of this node and act as this machine. \`populi guests confine ${nodeId}\` ends that.`

@@ -7,7 +7,7 @@ import type { Socket } from 'node:net'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { isHeldInOwnNamespace, otherEndOf } from '../../../os/index.ts'
 
-/** Namespaces are checked for at least this long after the last guest, which may not have been proven quiet. */
+/** Namespaces are checked for at least this long after the last guest, which may not have been proven terminated. */
 const AFTER_MS = 10_000
 
 export class Callers {

@@ -4,8 +4,8 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import {
   CodedError,
+  describeFileError,
   type ExecutionId,
-  fileTrouble,
   type NodeId,
   type PeerId,
   type Reason,
@@ -16,7 +16,7 @@ import { desktopSocket } from '../../../os/index.ts'
 import { commandOf, type OfferRecord } from '../../../task/index.ts'
 import { Callers } from './callers.ts'
 import { exposingPath } from './machine-view.ts'
-import { type Obstacle, Sandbox } from './sandbox.ts'
+import { type Blocker, Sandbox } from './sandbox.ts'
 
 interface Submitter {
   readonly peer: PeerId
@@ -29,7 +29,7 @@ export const homesIn = (dataDir: string): string => join(dataDir, 'guests')
 export class Guests {
   readonly callers: Callers
   /** From the last trial. Before the first one a command is simply tried, because it cannot start without its sandbox. */
-  obstacle: Obstacle | undefined
+  blocker: Blocker | undefined
   private readonly host: Host
   private readonly sandbox: Sandbox
   private trusted: readonly PeerId[]
@@ -40,23 +40,23 @@ export class Guests {
     this.host = host
     this.trusted = trusted
     this.sandbox = new Sandbox(host.dataDir, process.env['PATH'] ?? '/usr/bin', process.geteuid?.() === 0)
-    this.obstacle = this.sandbox.plainObstacle()
+    this.blocker = this.sandbox.plainBlocker()
     this.callers = new Callers(host.scheduler, () => this.isGuestRunning())
   }
 
   submitters(): readonly Submitter[] {
-    const { book } = this.host
-    return book
+    const { registry } = this.host
+    return registry
       .list()
-      .filter(({ peer }) => book.roleOf(peer) === 'submitter')
-      .map(({ peer }) => ({ peer, nodeId: book.nameOf(peer), isTrusted: this.trusted.includes(peer) }))
+      .filter(({ peer }) => registry.roleOf(peer) === 'submitter')
+      .map(({ peer }) => ({ peer, nodeId: registry.nameOf(peer), isTrusted: this.trusted.includes(peer) }))
   }
 
   /** @throws CodedError `task.no_such_node`, `guest.not_submitter`, `store.write_failed` */
   async setTrusted(name: string, isTrusted: boolean): Promise<void> {
-    const { book, stores } = this.host
-    const { peer, nodeId } = book.find(name)
-    const role = book.roleOf(peer) ?? 'none'
+    const { registry, stores } = this.host
+    const { peer, nodeId } = registry.find(name)
+    const role = registry.roleOf(peer) ?? 'none'
     if (role !== 'submitter') throw new CodedError('guest.not_submitter', { node: nodeId, role })
     const saved = this.saving.then(async () => {
       const trusted = [...this.trusted.filter((other) => other !== peer), ...(isTrusted ? [peer] : [])]
@@ -72,8 +72,8 @@ export class Guests {
     this.trying ??= this.sandbox
       .trial()
       .then(
-        (obstacle) => {
-          this.obstacle = obstacle
+        (blocker) => {
+          this.blocker = blocker
         },
         (err: unknown) => this.host.logger.warn({ err }, 'the sandbox for guests could not be tried'),
       )
@@ -84,7 +84,7 @@ export class Guests {
   }
 
   refusal(submitter: PeerId): Reason | undefined {
-    return this.isGuest(submitter) ? this.obstacle?.reason : undefined
+    return this.isGuest(submitter) ? this.blocker?.reason : undefined
   }
 
   /** @throws CodedError `guest.*` */
@@ -92,8 +92,8 @@ export class Guests {
     const guest = this.guestOf(record)
     if (guest === undefined) return spec
     // The submitter may have been trusted when its offer was accepted.
-    const obstacle = this.sandbox.plainObstacle()
-    if (obstacle !== undefined) throw new CodedError('guest.no_sandbox', { reason: obstacle.cause })
+    const blocker = this.sandbox.plainBlocker()
+    if (blocker !== undefined) throw new CodedError('guest.no_sandbox', { reason: blocker.cause })
     this.callers.guestStarts()
     try {
       return spec.container === undefined
@@ -101,7 +101,7 @@ export class Guests {
         : inConfinedContainer(this.host.dataDir, spec, spec.container)
     } catch (cause) {
       if (cause instanceof CodedError) throw cause
-      throw new CodedError('guest.no_sandbox', { reason: fileTrouble(cause) }, { cause })
+      throw new CodedError('guest.no_sandbox', { reason: describeFileError(cause) }, { cause })
     }
   }
 
@@ -120,8 +120,8 @@ export class Guests {
   }
 
   private isGuest(peer: PeerId): boolean {
-    const { book, identity } = this.host
-    return peer !== identity.peerId && !book.isAdmin(peer) && !this.trusted.includes(peer)
+    const { registry, identity } = this.host
+    return peer !== identity.peerId && !registry.isAdmin(peer) && !this.trusted.includes(peer)
   }
 
   /** An admin's `populi exec` in the task of a guest is confined too, because it gets the guest's variables and folder. */
@@ -143,7 +143,7 @@ export class Guests {
   }
 
   private running(): readonly OfferRecord[] {
-    return [...this.host.node.worker.book.live].map(({ task }) => task.record)
+    return [...this.host.node.worker.attemptTable.live].map(({ task }) => task.record)
   }
 }
 

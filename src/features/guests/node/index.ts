@@ -25,7 +25,7 @@ export async function create(host: Host): Promise<Parts<typeof GUESTS_CALLS>> {
         await guests.trySandbox()
         host.node.membership.refreshRecord()
         const submitters = guests.submitters().map(({ nodeId, isTrusted }) => ({ nodeId, isTrusted }))
-        return { lends: host.config.remote.lends, obstacle: guests.obstacle, submitters }
+        return { lends: host.config.remote.lends, obstacle: guests.blocker, submitters }
       },
     },
     guests: {
@@ -41,27 +41,27 @@ export async function create(host: Host): Promise<Parts<typeof GUESTS_CALLS>> {
 }
 
 /** The submitters that a data directory of an older version knows keep the rights that they had. */
-async function trustedAtStart({ stores, book, logger }: Host): Promise<readonly PeerId[]> {
+async function trustedAtStart({ stores, registry, logger }: Host): Promise<readonly PeerId[]> {
   const saved = loadTrusted(stores.meta, logger)
   if (saved !== undefined) return saved
-  const known = book.list().flatMap(({ peer }) => (book.roleOf(peer) === 'submitter' ? peer : []))
+  const known = registry.list().flatMap(({ peer }) => (registry.roleOf(peer) === 'submitter' ? peer : []))
   await saveTrusted(stores.meta, known)
   return known
 }
 
 /** A trial starts a process, so a mesh without guests makes none. */
 function start(host: Host, guests: Guests): void {
-  const { book, scheduler, config, node } = host
+  const { registry, scheduler, config, node } = host
   let wasTried = false
   let isStopped = false
   const tryIfNeeded = (): void => {
-    if (isStopped || (wasTried && guests.obstacle === undefined)) return
+    if (isStopped || (wasTried && guests.blocker === undefined)) return
     if (!runsTasksOfOthers(config) || guests.submitters().every(({ isTrusted }) => isTrusted)) return
     wasTried = true
     void guests.trySandbox().then(() => isStopped || node.membership.refreshRecord())
   }
   const stopTrials = scheduler.every(TRIAL_EVERY_MS, tryIfNeeded)
-  book.onAdded(tryIfNeeded)
+  registry.onAdded(tryIfNeeded)
   host.onStop(() => {
     isStopped = true
     stopTrials()
@@ -72,9 +72,9 @@ function start(host: Host, guests: Guests): void {
 }
 
 /** Runs at the start, when no task uses them. Tasks can leave read-only folders, which `rm` alone cannot empty. */
-async function deleteFormerHomes({ dataDir, book, logger }: Host): Promise<void> {
+async function deleteFormerHomes({ dataDir, registry, logger }: Host): Promise<void> {
   for (const name of await readdir(homesIn(dataDir)).catch(() => [])) {
-    if (book.isAdmitted(name as PeerId)) continue
+    if (registry.isAdmitted(name as PeerId)) continue
     const path = join(homesIn(dataDir), name)
     await promisify(execFile)('/bin/sh', ['-c', 'chmod -R u+rwx -- "$0"; rm -rf -- "$0"', path]).catch(
       (err: unknown) => logger.warn({ err }, 'the home folder of a former guest cannot be deleted'),
@@ -83,23 +83,23 @@ async function deleteFormerHomes({ dataDir, book, logger }: Host): Promise<void>
 }
 
 function recordFields(guests: Guests): Partial<NodeRecord> {
-  const { obstacle } = guests
-  const submitters = obstacle === undefined ? [] : guests.submitters()
-  if (obstacle === undefined || submitters.length === 0) return {}
+  const { blocker } = guests
+  const submitters = blocker === undefined ? [] : guests.submitters()
+  if (blocker === undefined || submitters.length === 0) return {}
   const trusted = submitters.flatMap(({ peer, isTrusted }) => (isTrusted ? shortPeer(peer) : []))
-  return { no_guests: { reason: obstacle.reason, trusted } }
+  return { no_guests: { reason: blocker.reason, trusted } }
 }
 
 function ownCautions({ config, node }: Host, guests: Guests): readonly string[] {
   if (!runsTasksOfOthers(config)) return []
-  const { obstacle } = guests
+  const { blocker } = guests
   const rights = node.rights.role === 'admin' ? 'an admin' : 'this machine'
   return guests.submitters().flatMap(({ nodeId, isTrusted }) => {
     if (isTrusted)
       return `the submitter ${nodeId} is trusted here, so its tasks can read the key of this node and act as ${rights}; \`populi guests confine ${nodeId}\` ends that`
-    return obstacle === undefined
+    return blocker === undefined
       ? []
-      : `this machine refuses the tasks of the guest ${nodeId}, because ${obstacle.cause}; ${obstacle.hint}`
+      : `this machine refuses the tasks of the guest ${nodeId}, because ${blocker.cause}; ${blocker.hint}`
   })
 }
 

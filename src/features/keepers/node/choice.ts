@@ -1,7 +1,7 @@
 /** Which machines sleep, and which one keeps a task. */
 
 import type { NodeId, PeerId } from '../../../base/index.ts'
-import { isFrozen, type NodeRecord, obstacleOf, type Standing } from '../../../membership/index.ts'
+import { type AdminState, blockerOf, isFrozen, type NodeRecord } from '../../../membership/index.ts'
 
 export interface Machine {
   readonly peer: PeerId
@@ -9,7 +9,7 @@ export interface Machine {
   readonly isAdmin: boolean
   readonly isThere: boolean
   readonly record: NodeRecord | undefined
-  readonly standing: Standing
+  readonly adminState: AdminState
 }
 
 /** An admin without a vote has said so itself. */
@@ -17,8 +17,8 @@ export const sleeps = (record: NodeRecord | undefined): boolean =>
   record?.laptop === true || record?.fleet_role === 'workstation' || record?.voter_policy === 'never'
 
 /** Why a machine takes no task at all. */
-export function obstacleToKeeping(
-  { isAdmin, isThere, record, standing }: Machine,
+export function blockerToKeeping(
+  { isAdmin, isThere, record, adminState }: Machine,
   needs: readonly string[] = [],
 ): string | undefined {
   if (!isAdmin) return 'it is no admin'
@@ -27,7 +27,7 @@ export function obstacleToKeeping(
     return `populi ${record.version} there needs an update`
   if ((record.no_commands?.lends ?? record.remote_execute) !== true || record.remote_off === true)
     return 'it does not lend itself (`populi lend on`)'
-  const order = obstacleOf(standing)
+  const order = blockerOf(adminState)
   return order && `it is ${order === 'maintenance' ? 'in maintenance' : order}`
 }
 
@@ -41,16 +41,16 @@ interface Wishes {
 }
 
 /** Why it is not chosen without `--keeper`. */
-function obstacleToChoosing(machine: Machine, { on, needs = [] }: Wishes): string | undefined {
-  const { record, name, standing } = machine
-  const obstacle = obstacleToKeeping(machine, needs)
-  if (obstacle !== undefined) return obstacle
+function blockerToChoosing(machine: Machine, { on, needs = [] }: Wishes): string | undefined {
+  const { record, name, adminState } = machine
+  const blocker = blockerToKeeping(machine, needs)
+  if (blocker !== undefined) return blocker
   if (record?.laptop === true) return 'it has a battery'
   // The task needs the named machine anyway.
   if (on.includes(name)) return undefined
   if (needs.includes('secrets') && typeof record?.provider === 'string')
     return 'it is rented, and the task has secrets'
-  if (isFrozen(standing, record?.fleet_role ?? undefined)) return 'it is frozen'
+  if (isFrozen(adminState, record?.fleet_role ?? undefined)) return 'it is frozen'
   return sleeps(record) ? 'it is a machine that sleeps' : undefined
 }
 
@@ -68,7 +68,7 @@ export function chooseKeeper(others: readonly Machine[], wishes: Wishes): Machin
   const sorted = others.toSorted(
     (one, other) => rankOf(other) - rankOf(one) || (one.name < other.name ? -1 : 1),
   )
-  const keeper = sorted.find((one) => obstacleToChoosing(one, wishes) === undefined)
-  const whys = sorted.map((one) => `${one.name}: ${obstacleToChoosing(one, wishes)}`)
+  const keeper = sorted.find((one) => blockerToChoosing(one, wishes) === undefined)
+  const whys = sorted.map((one) => `${one.name}: ${blockerToChoosing(one, wishes)}`)
   return keeper ?? (whys.join('; ') || 'the mesh has no other machine')
 }

@@ -8,8 +8,8 @@ import type { Scheduler } from '../../../node/index.ts'
 import { sleep } from '../../../node/index.ts'
 import type { KeeperFiles } from '../../files/index.ts'
 import { Turns } from '../../files/process/index.ts'
+import { type HandOverRecord, hasNewResults, isUnanswered, resultsMark } from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
-import { hasNewResults, isUnanswered, type Note, resultsMark } from './note.ts'
 
 const RETRY_MS = 30_000
 
@@ -38,12 +38,12 @@ export class Downloads {
   /** Gets what keepers have for a folder, before a command begins from it. @returns the tasks whose keeper is out of reach. */
   async catchUp(path: string, isThere: (peer: PeerId) => boolean): Promise<readonly TaskId[]> {
     const { handOvers, scheduler } = this.init
-    const open = (): readonly Note[] =>
-      handOvers.all().filter((note) => note.state === 'kept' && note.folder?.path === path)
+    const open = (): readonly HandOverRecord[] =>
+      handOvers.all().filter((entry) => entry.state === 'kept' && entry.folder?.path === path)
     const download = async (peer: PeerId): Promise<void> => {
       await handOvers.sync(peer)
-      const note = open().find((one) => one.keeper.peer === peer && hasNewResults(one))
-      if (note !== undefined) await this.now(note)
+      const entry = open().find((one) => one.keeper.peer === peer && hasNewResults(one))
+      if (entry !== undefined) await this.now(entry)
     }
     const keepers = [...new Set(open().map(({ keeper }) => keeper.peer))].filter(isThere)
     if (keepers.length > 0)
@@ -52,49 +52,55 @@ export class Downloads {
         sleep(scheduler, LIMITS.memberResultsAwaitedMsMax),
       ])
     return open()
-      .filter((note) => !isThere(note.keeper.peer) || hasNewResults(note))
+      .filter((entry) => !isThere(entry.keeper.peer) || hasNewResults(entry))
       .map(({ taskId }) => taskId)
   }
 
   /** For a download that nobody waits for. */
-  async whenFree(note: Note): Promise<void> {
-    const path = note.folder?.path ?? ''
+  async whenFree(entry: HandOverRecord): Promise<void> {
+    const path = entry.folder?.path ?? ''
     const isPaused = this.init.scheduler.now() - (this.failedAt.get(path) ?? -RETRY_MS) < RETRY_MS
-    if (!this.turns.isBusy(path) && !isPaused) await this.now(note)
+    if (!this.turns.isBusy(path) && !isPaused) await this.now(entry)
   }
 
-  /** A failure is in the notes. @returns false when a hand-over keeps the folder from getting a download. */
-  now({ folder, keeper, taskId }: Note): Promise<boolean> {
+  /** A failure is in the records. @returns false when a hand-over keeps the folder from getting a download. */
+  now({ folder, keeper, taskId }: HandOverRecord): Promise<boolean> {
     if (folder === undefined) return Promise.resolve(true)
     const { files, handOvers, clock, scheduler } = this.init
     const { path, isSnapshot = false } = folder
     return this.inTurn(path, async () => {
-      const notes = handOvers
+      const entries = handOvers
         .all()
-        .filter((note) => note.folder?.path === path && note.keeper.peer === keeper.peer)
-      if (notes.some(isUnanswered)) return false
-      const change = (id: Note['taskId'], fields: Partial<Note['folder']>): Promise<unknown> =>
-        handOvers.change(id, (note) => ({ ...note, folder: { ...note.folder, ...fields, path } }))
+        .filter((entry) => entry.folder?.path === path && entry.keeper.peer === keeper.peer)
+      if (entries.some(isUnanswered)) return false
+      const change = (
+        id: HandOverRecord['taskId'],
+        fields: Partial<HandOverRecord['folder']>,
+      ): Promise<unknown> =>
+        handOvers.change(id, (entry) => ({ ...entry, folder: { ...entry.folder, ...fields, path } }))
       try {
         const home = await files.download(keeper, { task: taskId, folder: path, isSnapshot }, (moved) =>
           handOvers.moved.set(taskId, { way: 'home', ...moved }),
         )
         this.failedAt.delete(path)
         // Results can arrive before the keeper has reported them, so every unfinished task learns of the conflicts.
-        const isTold = (one: Note): boolean =>
+        const isTold = (one: HandOverRecord): boolean =>
           one.taskId === taskId ||
           hasNewResults(one) ||
           (one.state === 'kept' && (home.beside.length > 0 || home.merged !== undefined))
-        for (const note of notes.filter(
+        for (const entry of entries.filter(
           (one) => (one.folder?.isSnapshot ?? false) === isSnapshot && isTold(one),
         )) {
-          const beside = [...(note.folder?.home?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
-          await change(note.taskId, {
-            downloaded: resultsMark(note.task),
+          const beside = [...(entry.folder?.home?.beside ?? []), ...home.beside].slice(
+            0,
+            LIMITS.namedPathsMax,
+          )
+          await change(entry.taskId, {
+            downloaded: resultsMark(entry.task),
             home: {
               ...home,
               beside,
-              merged: [...new Set([...(note.folder?.home?.merged ?? []), ...(home.merged ?? [])])].slice(
+              merged: [...new Set([...(entry.folder?.home?.merged ?? []), ...(home.merged ?? [])])].slice(
                 0,
                 LIMITS.placedNamesMax,
               ),

@@ -1,5 +1,5 @@
 /**
- * The side of the machine that hands tasks over. A note is on disk before the keeper hears of the task. The offer is repeated
+ * The side of the machine that hands tasks over. A record is on disk before the keeper hears of the task. The offer is repeated
  * until the keeper has a verdict, and this machine starts the task itself only after a refusal.
  */
 
@@ -24,8 +24,16 @@ import {
 } from '../../../node/index.ts'
 import type { ListedMetaStore } from '../../../store/index.ts'
 import { namesOnly } from '../../../task/index.ts'
+import {
+  endedHere,
+  type HandOverRecord,
+  handOverSchema,
+  hasNewResults,
+  isGivenUp,
+  isUnanswered,
+  seenHere,
+} from './hand-over-record.ts'
 import { type Answer, type Offer, REPORT, TAKE, type TaskReport, WITHDRAW } from './messages.ts'
-import { endedHere, hasNewResults, isGivenUp, isUnanswered, type Note, noteSchema, seenHere } from './note.ts'
 import { Saved } from './saved.ts'
 
 const POLL_MS = 2000
@@ -44,7 +52,7 @@ interface HandOversInit {
   /** Called again and again while a task needs a keeper that is not there. */
   readonly onMissed?: (keeper: PeerId) => void
   /** For an unsent task whose keeper is still away: another keeper, or why the task stays here after all. */
-  readonly reconsider?: (note: Note) => Promise<Note['keeper'] | CodedError | undefined>
+  readonly reconsider?: (entry: HandOverRecord) => Promise<HandOverRecord['keeper'] | CodedError | undefined>
   /** The machine has left the mesh for good. */
   readonly isGone: (peer: PeerId) => boolean
   /** The task, if it is in the journal of this machine. */
@@ -52,13 +60,13 @@ interface HandOversInit {
   /** Resolves when the task is in that journal. */
   readonly submit: (request: RunRequest) => Promise<unknown>
   /** The keeper has answered, so the snapshot is not needed any more, unless the task has stayed here. */
-  readonly onAnswered?: (note: Note, refusal: CodedError | undefined) => void
-  /** Holds the values of secrets until the keeper has answered. A note has only their names. */
+  readonly onAnswered?: (entry: HandOverRecord, refusal: CodedError | undefined) => void
+  /** Holds the values of secrets until the keeper has answered. A record has only their names. */
   readonly secrets?: Pick<TaskSecrets, 'valuesOf' | 'release'>
   /** Downloads the new results of this task. It may decline, and is then called again. */
-  readonly download?: (note: Note) => Promise<void>
+  readonly download?: (entry: HandOverRecord) => Promise<void>
   /** The keeper has reported on these tasks. */
-  readonly onReported?: (notes: readonly Note[]) => void
+  readonly onReported?: (entries: readonly HandOverRecord[]) => void
   /** The task has failed without a keeper that could report it. */
   readonly onFailed?: (task: TaskView) => void
   readonly onForgotten?: (tasks: readonly TaskView[]) => void
@@ -66,7 +74,7 @@ interface HandOversInit {
 
 export class HandOvers {
   private readonly init: HandOversInit
-  private readonly notes: Saved<Note>
+  private readonly entries: Saved<HandOverRecord>
   /** One round at a time with each keeper, and at most one that waits. */
   private readonly rounds = new Map<PeerId, { last: Promise<void>; isWaiting: boolean; atMs: number }>()
   private lastChange: Promise<unknown> = Promise.resolve()
@@ -79,13 +87,13 @@ export class HandOvers {
 
   constructor(init: HandOversInit) {
     this.init = init
-    this.notes = new Saved(init.meta, 'hand-over/', noteSchema, init.logger)
+    this.entries = new Saved(init.meta, 'hand-over/', handOverSchema, init.logger)
   }
 
   /** Call this when the journal is read. */
   start(): void {
     this.isRunning = true
-    // The journal must not drop a refused task whose note would start it again.
+    // The journal must not drop a refused task whose record would start it again.
     for (const { taskId, keeper } of this.all()) if (this.init.own(taskId)) void this.sync(keeper.peer)
     this.pollSoon()
   }
@@ -95,25 +103,25 @@ export class HandOvers {
     this.stopPoll?.()
   }
 
-  get(id: TaskId): Note | undefined {
-    return this.notes.get(id)
+  get(id: TaskId): HandOverRecord | undefined {
+    return this.entries.get(id)
   }
 
-  all(): readonly Note[] {
-    return this.notes.all()
+  all(): readonly HandOverRecord[] {
+    return this.entries.all()
   }
 
-  viewOf(note: Note): TaskView {
-    const { name, peer } = note.keeper
-    const view = seenHere(note, { ...note.task, source: 'note' })
+  viewOf(entry: HandOverRecord): TaskView {
+    const { name, peer } = entry.keeper
+    const view = seenHere(entry, { ...entry.task, source: 'note' })
     const away = this.init.isThere(peer) ? '' : ', which is out of reach'
-    const moved = this.moved.get(note.taskId)
+    const moved = this.moved.get(entry.taskId)
     return {
       ...view,
       ...(away &&
-        note.state === 'kept' &&
+        entry.state === 'kept' &&
         view.endedUnixMs === undefined && { waits: `its keeper ${name} is out of reach` }),
-      ...(isUnanswered(note) && {
+      ...(isUnanswered(entry) && {
         needsThisNode: 'waits_here',
         waits: `is being handed over to ${name}${away}`,
       }),
@@ -121,18 +129,22 @@ export class HandOvers {
     }
   }
 
-  /** Resolves when the note is on disk. */
-  async add(note: Note): Promise<void> {
-    await this.notes.put(note)
+  /** Resolves when the record is on disk. */
+  async add(entry: HandOverRecord): Promise<void> {
+    await this.entries.put(entry)
     this.pollSoon()
   }
 
-  /** Changes a note as it is then. @returns the note, if there still is one. */
-  change(id: TaskId, changed: (note: Note) => Note): Promise<Note | undefined> {
+  /** Changes a record as it is then. @returns the record, if there still is one. */
+  change(
+    id: TaskId,
+    changed: (entry: HandOverRecord) => HandOverRecord,
+  ): Promise<HandOverRecord | undefined> {
     const done = this.lastChange.then(async () => {
-      const before = this.notes.get(id)
+      const before = this.entries.get(id)
       const after = before && changed(before)
-      if (after !== undefined && JSON.stringify(after) !== JSON.stringify(before)) await this.notes.put(after)
+      if (after !== undefined && JSON.stringify(after) !== JSON.stringify(before))
+        await this.entries.put(after)
       if (before?.offer && after?.offer === undefined && !this.init.own(id)) this.init.secrets?.release(id)
       return after
     })
@@ -142,10 +154,10 @@ export class HandOvers {
 
   /** Resolves when the keeper has answered the offer, or `isOver` says so. */
   async untilAnswered(
-    { taskId, keeper }: Pick<Note, 'taskId' | 'keeper'>,
+    { taskId, keeper }: Pick<HandOverRecord, 'taskId' | 'keeper'>,
     isOver: () => boolean,
   ): Promise<void> {
-    const isOpen = (): boolean => this.notes.get(taskId)?.offer !== undefined && this.isRunning && !isOver()
+    const isOpen = (): boolean => this.entries.get(taskId)?.offer !== undefined && this.isRunning && !isOver()
     for (await this.sync(keeper.peer); isOpen(); await this.sync(keeper.peer))
       await sleep(this.init.scheduler, ANSWER_POLL_MS)
   }
@@ -168,9 +180,9 @@ export class HandOvers {
   private pollSoon(): void {
     if (!this.isRunning || this.all().length === 0) return
     this.stopPoll ??= this.init.scheduler.every(POLL_MS, () => {
-      for (const [keeper, notes] of Map.groupBy(this.all(), (note) => note.keeper.peer)) {
+      for (const [keeper, entries] of Map.groupBy(this.all(), (entry) => entry.keeper.peer)) {
         const idleMs = this.init.scheduler.now() - (this.rounds.get(keeper)?.atMs ?? -IDLE_POLL_MS)
-        const isOpen = notes.some((note) => note.state !== 'over' || isGivenUp(note))
+        const isOpen = entries.some((entry) => entry.state !== 'over' || isGivenUp(entry))
         if (idleMs >= IDLE_POLL_MS || isOpen) void this.sync(keeper)
       }
     })
@@ -178,20 +190,21 @@ export class HandOvers {
 
   private async round(keeper: PeerId): Promise<void> {
     const { isThere, own, isGone, clock } = this.init
-    const notes = (): readonly Note[] =>
-      this.isRunning ? this.all().filter((note) => note.keeper.peer === keeper) : []
-    // A crash has come between the start of a refused task and the removal of its note.
-    for (const { taskId } of notes().filter((note) => own(note.taskId))) await this.stayed(taskId)
-    for (const note of notes().filter(({ state }) => state !== 'over'))
-      if (isGone(keeper)) await this.fail(note, `its keeper ${note.keeper.name} has left the mesh`)
-      else if (isUnanswered(note) && clock.wall() - note.atUnixMs > LIMITS.handOverMsMax)
-        await this.fail(note, `${note.keeper.name} has not said whether it has taken the task`, {
+    const entries = (): readonly HandOverRecord[] =>
+      this.isRunning ? this.all().filter((entry) => entry.keeper.peer === keeper) : []
+    // A crash has come between the start of a refused task and the removal of its record.
+    for (const { taskId } of entries().filter((entry) => own(entry.taskId))) await this.stayed(taskId)
+    for (const entry of entries().filter(({ state }) => state !== 'over'))
+      if (isGone(keeper)) await this.fail(entry, `its keeper ${entry.keeper.name} has left the mesh`)
+      else if (isUnanswered(entry) && clock.wall() - entry.atUnixMs > LIMITS.handOverMsMax)
+        await this.fail(entry, `${entry.keeper.name} has not said whether it has taken the task`, {
           isGivenUp: true,
         })
-    for (const note of notes().filter((one) => one.isUnsent && isUnanswered(one))) await this.redirect(note)
+    for (const entry of entries().filter((one) => one.isUnsent && isUnanswered(one)))
+      await this.redirect(entry)
     if (!isThere(keeper))
-      return notes().some(({ state }) => state !== 'over') ? this.init.onMissed?.(keeper) : undefined
-    for (const { taskId } of notes().filter((note) => isGivenUp(note) || note.isCancelPending)) {
+      return entries().some(({ state }) => state !== 'over') ? this.init.onMissed?.(keeper) : undefined
+    for (const { taskId } of entries().filter((entry) => isGivenUp(entry) || entry.isCancelPending)) {
       const { verdict } = await this.init.rpc.request(keeper, WITHDRAW, { taskId }, TIMEOUT_MS)
       const state = verdict === 'taken' ? 'kept' : 'over'
       if (verdict !== 'pending')
@@ -203,57 +216,57 @@ export class HandOvers {
         }))
     }
     try {
-      await this.offerAll(keeper, notes().filter(isUnanswered))
+      await this.offerAll(keeper, entries().filter(isUnanswered))
     } finally {
-      await this.refresh(keeper, notes())
+      await this.refresh(keeper, entries())
     }
-    this.init.onReported?.(notes())
+    this.init.onReported?.(entries())
     const over = this.all()
       .filter(({ state }) => state === 'over')
       .slice(0, -LIMITS.endedTasksKeptMax)
     if (over.length > 0)
-      this.init.onForgotten?.(over.map((note) => ({ ...this.viewOf(note), source: 'history' })))
-    await this.notes.remove(over)
+      this.init.onForgotten?.(over.map((entry) => ({ ...this.viewOf(entry), source: 'history' })))
+    await this.entries.remove(over)
   }
 
-  /** The note says that a keeper may have the task before one hears of it. */
-  private async redirect(note: Note): Promise<void> {
-    const { taskId, state, keeper } = note
-    if (state === 'withdrawn') return this.refused(note, new CodedError('keeper.withdrawn', { taskId }))
-    const next = this.init.isThere(keeper.peer) ? keeper : await this.init.reconsider?.(note)
-    if (next instanceof CodedError) await this.refused(note, next)
+  /** The record says that a keeper may have the task before one hears of it. */
+  private async redirect(entry: HandOverRecord): Promise<void> {
+    const { taskId, state, keeper } = entry
+    if (state === 'withdrawn') return this.refused(entry, new CodedError('keeper.withdrawn', { taskId }))
+    const next = this.init.isThere(keeper.peer) ? keeper : await this.init.reconsider?.(entry)
+    if (next instanceof CodedError) await this.refused(entry, next)
     else if (next !== undefined)
       await this.change(taskId, (now) => ({ ...now, keeper: next, isUnsent: undefined }))
   }
 
   /** Offers go in order, because a task can come after an earlier one, and snapshots replace each other. An upload ends the round, so that it delays no other task. */
-  private async offerAll(keeper: PeerId, notes: readonly Note[]): Promise<void> {
-    const withdrawnFirst = notes.toSorted(
+  private async offerAll(keeper: PeerId, entries: readonly HandOverRecord[]): Promise<void> {
+    const withdrawnFirst = entries.toSorted(
       (one, other) => Number(one.state === 'offered') - Number(other.state === 'offered'),
     )
     for (const { taskId } of withdrawnFirst) if (!(await this.offer(taskId))) return void this.sync(keeper)
   }
 
-  /** @returns whether the note needs no more offer. */
+  /** @returns whether the record needs no more offer. */
   private async offer(taskId: TaskId): Promise<boolean> {
-    const note = this.notes.get(taskId)
-    if (note?.offer === undefined || !this.isRunning) return true
-    if (note.isUnsent) return false
+    const entry = this.entries.get(taskId)
+    if (entry?.offer === undefined || !this.isRunning) return true
+    if (entry.isUnsent) return false
     const { rpc } = this.init
-    const { peer } = note.keeper
+    const { peer } = entry.keeper
     const answer =
-      note.state === 'withdrawn'
+      entry.state === 'withdrawn'
         ? await rpc.request(peer, WITHDRAW, { taskId }, TIMEOUT_MS)
-        : await rpc.request(peer, TAKE, this.withSecrets(note.offer), TIMEOUT_MS)
+        : await rpc.request(peer, TAKE, this.withSecrets(entry.offer), TIMEOUT_MS)
     if (answer.verdict === 'pending') {
       if (answer.moved) this.moved.set(taskId, { way: 'out', ...answer.moved })
       return false
     }
     this.moved.delete(taskId)
     await (answer.verdict === 'taken'
-      ? this.taken(note, answer)
-      : this.refused(note, CodedError.fromShape(answer.error)))
-    return this.notes.get(taskId)?.offer === undefined
+      ? this.taken(entry, answer)
+      : this.refused(entry, CodedError.fromShape(answer.error)))
+    return this.entries.get(taskId)?.offer === undefined
   }
 
   /** If the values are lost, the keeper refuses the task and names the secret. */
@@ -269,22 +282,22 @@ export class HandOvers {
     }
   }
 
-  private async taken(note: Note, { task }: Extract<Answer, { verdict: 'taken' }>): Promise<void> {
+  private async taken(entry: HandOverRecord, { task }: Extract<Answer, { verdict: 'taken' }>): Promise<void> {
     // A cancel that came during this request has not reached the keeper yet.
-    const after = await this.change(note.taskId, (now) =>
-      now.state === note.state ? { ...now, state: 'kept', offer: undefined, task: task ?? now.task } : now,
+    const after = await this.change(entry.taskId, (now) =>
+      now.state === entry.state ? { ...now, state: 'kept', offer: undefined, task: task ?? now.task } : now,
     )
-    if (after?.state === 'kept') this.init.onAnswered?.(note, undefined)
+    if (after?.state === 'kept') this.init.onAnswered?.(entry, undefined)
   }
 
-  private async refused({ taskId }: Note, refusal: CodedError): Promise<void> {
+  private async refused({ taskId }: HandOverRecord, refusal: CodedError): Promise<void> {
     const { submit, clock, onAnswered } = this.init
-    const note = this.notes.get(taskId)
-    if (note?.offer === undefined) return
-    const { request, offer } = note
-    if (note.state === 'withdrawn')
+    const entry = this.entries.get(taskId)
+    if (entry?.offer === undefined) return
+    const { request, offer } = entry
+    if (entry.state === 'withdrawn')
       await this.change(taskId, (now) => endedHere(now, 'cancelled', 'cancelled', clock.wall()))
-    else if (request === undefined || request.keeper !== undefined) await this.fail(note, refusal.message)
+    else if (request === undefined || request.keeper !== undefined) await this.fail(entry, refusal.message)
     else
       await submit({
         ...request,
@@ -296,27 +309,27 @@ export class HandOvers {
         (thrown: unknown) =>
           /^(node\.stopping|store\.)/.test(toCodedError(thrown).code)
             ? Promise.reject(thrown)
-            : this.fail(note, refusal.message),
+            : this.fail(entry, refusal.message),
       )
-    onAnswered?.(note, refusal)
+    onAnswered?.(entry, refusal)
   }
 
   /** The task is in the journal of this machine now. */
   private async stayed(taskId: TaskId): Promise<void> {
     await this.lastChange
-    const [note, submission] = [this.notes.get(taskId), this.init.own(taskId)]
-    if (note?.state === 'withdrawn') submission?.cancel()
+    const [entry, submission] = [this.entries.get(taskId), this.init.own(taskId)]
+    if (entry?.state === 'withdrawn') submission?.cancel()
     await submission?.written()
-    // A submitter that has stopped ignores a cancel, so the next start needs the note.
-    if (note !== undefined && this.isRunning) await this.notes.remove([note])
+    // A submitter that has stopped ignores a cancel, so the next start needs the record.
+    if (entry !== undefined && this.isRunning) await this.entries.remove([entry])
   }
 
-  private async refresh(keeper: PeerId, notes: readonly Note[]): Promise<void> {
+  private async refresh(keeper: PeerId, entries: readonly HandOverRecord[]): Promise<void> {
     // Results of a cancelled task come when somebody asks for them, on any machine.
-    const open = notes.filter(
+    const open = entries.filter(
       ({ state, task }) => state === 'kept' || task.folder?.home?.state === 'kept' || task.folder?.unfetched,
     )
-    const known = notes.filter((note) => !isUnanswered(note) && note.task.source === undefined)
+    const known = entries.filter((entry) => !isUnanswered(entry) && entry.task.source === undefined)
     const newerThanUnixMs =
       known.length === 0
         ? undefined
@@ -328,23 +341,23 @@ export class HandOvers {
         newerThanUnixMs: at === 0 ? newerThanUnixMs : undefined,
       }
       const { reports, listedUntilUnixMs } = await this.init.rpc.request(keeper, REPORT, question, TIMEOUT_MS)
-      for (const report of reports) await this.take(report, notes)
+      for (const report of reports) await this.take(report, entries)
       if (listedUntilUnixMs !== undefined) this.listedUntil.set(keeper, listedUntilUnixMs)
-      for (const note of asked)
-        if (note.state === 'kept' && !reports.some(({ task }) => task.taskId === note.taskId))
-          await this.fail(note, `its keeper ${note.keeper.name} does not know it any more`)
+      for (const entry of asked)
+        if (entry.state === 'kept' && !reports.some(({ task }) => task.taskId === entry.taskId))
+          await this.fail(entry, `its keeper ${entry.keeper.name} does not know it any more`)
     }
   }
 
   private async take(
     { task, isSettled, workspace, isSnapshot }: TaskReport,
-    notes: readonly Note[],
+    entries: readonly HandOverRecord[],
   ): Promise<void> {
     const { taskId } = task
-    const like = notes.findLast(({ folder }) => workspace === (folder && workspaceIdOf(folder.path)))
-    if (this.notes.get(taskId) === undefined && like !== undefined && !this.init.own(taskId)) {
+    const like = entries.findLast(({ folder }) => workspace === (folder && workspaceIdOf(folder.path)))
+    if (this.entries.get(taskId) === undefined && like !== undefined && !this.init.own(taskId)) {
       const folder = like.folder && { path: like.folder.path, isSnapshot }
-      await this.notes.put({
+      await this.entries.put({
         taskId,
         atUnixMs: this.init.clock.wall(),
         keeper: like.keeper,
@@ -353,21 +366,25 @@ export class HandOvers {
         folder,
       })
     }
-    const note = await this.change(taskId, (now) => {
+    const entry = await this.change(taskId, (now) => {
       if (isUnanswered(now) || isGivenUp(now)) return now
       const next = { ...now, task }
       return { ...next, state: isSettled && !hasNewResults(next) ? 'over' : 'kept' }
     })
-    if (note?.state === 'kept' && hasNewResults(note)) void this.init.download?.(note)
+    if (entry?.state === 'kept' && hasNewResults(entry)) void this.init.download?.(entry)
   }
 
   /** @param more `isGivenUp` when the keeper may have the task, and has to cancel it. */
-  private async fail({ taskId }: Note, error: string, more: Pick<Note, 'isGivenUp'> = {}): Promise<void> {
+  private async fail(
+    { taskId }: HandOverRecord,
+    error: string,
+    more: Pick<HandOverRecord, 'isGivenUp'> = {},
+  ): Promise<void> {
     const { clock, onFailed } = this.init
-    const hasEnded = this.notes.get(taskId)?.task.endedUnixMs !== undefined
-    const note = await this.change(taskId, (now) =>
+    const hasEnded = this.entries.get(taskId)?.task.endedUnixMs !== undefined
+    const entry = await this.change(taskId, (now) =>
       hasEnded ? { ...now, state: 'over' } : { ...endedHere(now, 'failed', error, clock.wall()), ...more },
     )
-    if (note !== undefined && !hasEnded) onFailed?.(note.task)
+    if (entry !== undefined && !hasEnded) onFailed?.(entry.task)
   }
 }

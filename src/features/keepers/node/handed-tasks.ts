@@ -14,10 +14,10 @@ import { type Host, sleep } from '../../../node/index.ts'
 import type { Anywhere } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import type { Downloads } from './downloads.ts'
+import { endedHere, type HandOverRecord, isUnanswered, resultsMark, seenHere } from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
 import { REPEAT } from './messages.ts'
 import { machineOf } from './new-tasks.ts'
-import { endedHere, isUnanswered, type Note, resultsMark, seenHere } from './note.ts'
 import type { OutputCopies } from './output-copies.ts'
 
 /** The calls whose answers depend on the folder of this machine. */
@@ -51,49 +51,54 @@ export class HandedTasks {
 
   /** The hook `answerForTask`. */
   answer(id: TaskId, call: Call, args: unknown[]): Promise<unknown> | undefined {
-    const note = this.noteOf(id)
-    if (note !== undefined) return this.answerWith(note, id, call, args)
+    const entry = this.findHandOver(id)
+    if (entry !== undefined) return this.answerWith(entry, id, call, args)
     const isAboutFiles = WITH_FOLDER.includes(call.route)
     return isAboutFiles && this.init.handOvers.all().length > 0 ? this.afterSearch(id, call, args) : undefined
   }
 
-  /** A retry that was typed on another machine makes a task of this one, which may have no note yet. */
+  /** A retry that was typed on another machine makes a task of this one, which may have no record yet. */
   private async afterSearch(id: TaskId, call: Call, args: unknown[]): Promise<unknown> {
     const { anywhere, handOvers, host } = this.init
     const { holder } = await anywhere.mesh.locate(id)
     if (holder?.task.typedOn === host.identity.nodeId && holder.task.source === undefined)
       await handOvers.sync(holder.peer)
-    const note = this.noteOf(id)
-    return (note && this.answerWith(note, id, call, args)) ?? this.forward(call, args)
+    const entry = this.findHandOver(id)
+    return (entry && this.answerWith(entry, id, call, args)) ?? this.forward(call, args)
   }
 
-  private answerWith(note: Note, id: TaskId, call: Call, args: unknown[]): Promise<unknown> | undefined {
+  private answerWith(
+    entry: HandOverRecord,
+    id: TaskId,
+    call: Call,
+    args: unknown[],
+  ): Promise<unknown> | undefined {
     switch (call.route) {
       case CORE_CALLS.task.route:
         return this.forward(call, args).then((view) => this.seen(id, view))
       case CORE_CALLS.wait.route:
         return this.wait(id, args[1] as AbortSignal)
       case CORE_CALLS.cancel.route:
-        return this.cancel(note, args)
+        return this.cancel(entry, args)
       case CORE_CALLS.retry.route:
-        return this.retry(id, note, args[1] as RetryRequest)
+        return this.retry(id, entry, args[1] as RetryRequest)
       case FILES_CALLS.results.route:
         return this.forward(call, args).then((view) => this.withResults(id, view))
       case CORE_CALLS.logs.route:
-        if (id === note.taskId && note.output === 'copied' && isOwnLog(args[1] as LogRequest))
+        if (id === entry.taskId && entry.output === 'copied' && isOwnLog(args[1] as LogRequest))
           return this.init.outputs.read(...(args as Parameters<OutputCopies['read']>))
-        return isUnanswered(note) ? this.logs(id, args) : undefined
+        return isUnanswered(entry) ? this.logs(id, args) : undefined
       case CORE_CALLS.explain.route:
-        return isUnanswered(note) && note.request ? this.explain(note, note.request) : undefined
+        return isUnanswered(entry) && entry.request ? this.explain(entry, entry.request) : undefined
       default:
         return undefined
     }
   }
 
-  /** The note of the task, or of its array or group. */
-  private noteOf(id: TaskId): Note | undefined {
+  /** The record of the task, or of its array or group. */
+  private findHandOver(id: TaskId): HandOverRecord | undefined {
     const { handOvers } = this.init
-    const hasMember = ({ task }: Note): boolean => {
+    const hasMember = ({ task }: HandOverRecord): boolean => {
       const position = Number(id) - Number(task.taskId)
       return (
         (position > 0 && position <= (task.array?.size ?? 0)) ||
@@ -109,33 +114,33 @@ export class HandedTasks {
   }
 
   private seen(id: TaskId, view: TaskView): TaskView {
-    const note = this.noteOf(id)
-    return note === undefined || view.source === 'note' ? view : seenHere(note, view)
+    const entry = this.findHandOver(id)
+    return entry === undefined || view.source === 'note' ? view : seenHere(entry, view)
   }
 
   private async withResults(id: TaskId, view: TaskView, signal?: AbortSignal): Promise<TaskView> {
     const { handOvers, downloads } = this.init
-    const keeper = view.source === undefined ? this.noteOf(id)?.keeper.peer : undefined
+    const keeper = view.source === undefined ? this.findHandOver(id)?.keeper.peer : undefined
     if (keeper === undefined) return this.seen(id, view)
     await handOvers.sync(keeper)
     for (
-      let note = this.noteOf(id);
-      note !== undefined && !(await downloads.now(note));
-      note = this.noteOf(id)
+      let entry = this.findHandOver(id);
+      entry !== undefined && !(await downloads.now(entry));
+      entry = this.findHandOver(id)
     )
       await this.pause(signal)
     await handOvers.sync(keeper)
-    const note = this.noteOf(id)
-    const failed = note?.folder?.home?.state === 'waiting' ? note.folder.home : undefined
+    const entry = this.findHandOver(id)
+    const failed = entry?.folder?.home?.state === 'waiting' ? entry.folder.home : undefined
     // An interim download is in the answer and not in the record.
     const seen =
-      note &&
+      entry &&
       seenHere(
         {
-          ...note,
-          folder: note.folder && {
-            ...note.folder,
-            downloaded: failed ? undefined : resultsMark(id === note.taskId ? view : note.task),
+          ...entry,
+          folder: entry.folder && {
+            ...entry.folder,
+            downloaded: failed ? undefined : resultsMark(id === entry.taskId ? view : entry.task),
           },
         },
         view,
@@ -147,30 +152,30 @@ export class HandedTasks {
   private async wait(id: TaskId, signal: AbortSignal): Promise<TaskView> {
     const { handOvers } = this.init
     for (; ; await this.pause(signal)) {
-      const note = handOvers.get(id)
-      if (note?.state === 'over') return handOvers.viewOf(note)
-      if (note !== undefined && isUnanswered(note)) continue
+      const entry = handOvers.get(id)
+      if (entry?.state === 'over') return handOvers.viewOf(entry)
+      if (entry !== undefined && isUnanswered(entry)) continue
       try {
         return await this.withResults(id, await this.forward(CORE_CALLS.wait, [id, signal]), signal)
       } catch (thrown) {
-        if (note === undefined || signal.aborted) throw thrown
+        if (entry === undefined || signal.aborted) throw thrown
       }
     }
   }
 
-  private async cancel({ keeper }: Note, args: unknown[]): Promise<TaskView> {
+  private async cancel({ keeper }: HandOverRecord, args: unknown[]): Promise<TaskView> {
     const { handOvers, host } = this.init
     const [id, { force = false } = {}] = args as [TaskId, { force?: boolean }?]
-    const withdrawn = await handOvers.change(id, (note) =>
-      note.state === 'offered' ? { ...note, state: 'withdrawn' } : note,
+    const withdrawn = await handOvers.change(id, (entry) =>
+      entry.state === 'offered' ? { ...entry, state: 'withdrawn' } : entry,
     )
     const wasUnanswered = withdrawn !== undefined && isUnanswered(withdrawn)
     const untilMs = host.scheduler.now() + TIMEOUT_MS
     const isOver = (): boolean => host.scheduler.now() > untilMs || !machineOf(host, keeper.peer).isThere
     if (wasUnanswered) await handOvers.untilAnswered({ taskId: id, keeper }, isOver)
     try {
-      const note = handOvers.get(id)
-      if (note !== undefined && isUnanswered(note))
+      const entry = handOvers.get(id)
+      if (entry !== undefined && isUnanswered(entry))
         throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
       if (wasUnanswered) return await this.wait(id, AbortSignal.timeout(LIMITS.taskLostMsMax))
       const view = await this.forward(CORE_CALLS.cancel, args)
@@ -192,23 +197,27 @@ export class HandedTasks {
         throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
       }
       const error = `given up while its keeper ${keeper.name} was out of reach; it may still run`
-      const note = await handOvers.change(id, (now) => {
+      const entry = await handOvers.change(id, (now) => {
         const ended = endedHere(now, 'cancelled', error, host.clock.wall())
         return { ...ended, isGivenUp: true, task: { ...ended.task, mayBeRunning: true } }
       })
-      if (note === undefined) throw thrown
-      return handOvers.viewOf(note)
+      if (entry === undefined) throw thrown
+      return handOvers.viewOf(entry)
     }
   }
 
   /** The folder is uploaded as it is now, so the new task begins on this machine. */
-  private async retry(id: TaskId, note: Note, { onlyFailed, secretValues }: RetryRequest): Promise<TaskView> {
+  private async retry(
+    id: TaskId,
+    entry: HandOverRecord,
+    { onlyFailed, secretValues }: RetryRequest,
+  ): Promise<TaskView> {
     const { host, downloads } = this.init
-    const { keeper, folder } = note
+    const { keeper, folder } = entry
     const isThere = machineOf(host, keeper.peer).isThere
-    const repeated = await this.repeated(id, note, onlyFailed)
+    const repeated = await this.repeated(id, entry, onlyFailed)
     // It begins with the results and checkpoints of the old task.
-    if (isThere && note.task.source !== 'note') await downloads.now(note)
+    if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {
       ...{
         ...this.typedAs(repeated, id, folder?.path),
@@ -217,8 +226,8 @@ export class HandedTasks {
         awaitsStart: false,
         ...(secretValues && { secretValues }),
       },
-      folderSeen: { after: note.task.folder?.after },
-      keeper: isThere ? note.request?.keeper : undefined,
+      folderSeen: { after: entry.task.folder?.after },
+      keeper: isThere ? entry.request?.keeper : undefined,
     }
     return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView
   }
@@ -234,11 +243,11 @@ export class HandedTasks {
       { ...own, ...index },
     ]
     const { handOvers } = this.init
-    const typed = [...handOvers.all(), this.noteOf(taskId)].findLast(
-      (note) =>
-        note?.request &&
-        note.folder?.path === folder &&
-        isDeepStrictEqual(commandOf(note.request), commandOf(repeated)),
+    const typed = [...handOvers.all(), this.findHandOver(taskId)].findLast(
+      (entry) =>
+        entry?.request &&
+        entry.folder?.path === folder &&
+        isDeepStrictEqual(commandOf(entry.request), commandOf(repeated)),
     )?.request
     if (typed === undefined)
       throw new CodedError('task.no_retry', { taskId, why: 'this machine no longer has its command' })
@@ -246,11 +255,11 @@ export class HandedTasks {
   }
 
   /** Only the keeper knows the members, and their ends. Without it, a whole task can be repeated as it was typed. */
-  private async repeated(id: TaskId, note: Note, onlyFailed: boolean): Promise<RunRequest> {
-    const { keeper, task, state, request } = note
-    const asTyped = state === 'over' && id === note.taskId ? request : undefined
+  private async repeated(id: TaskId, entry: HandOverRecord, onlyFailed: boolean): Promise<RunRequest> {
+    const { keeper, task, state, request } = entry
+    const asTyped = state === 'over' && id === entry.taskId ? request : undefined
     // These ends have come about on this machine.
-    if (asTyped !== undefined && (task.source === 'note' || note.isGivenUp)) return asTyped
+    if (asTyped !== undefined && (task.source === 'note' || entry.isGivenUp)) return asTyped
     try {
       return await this.init.host.node.rpc.request(
         keeper.peer,
@@ -269,14 +278,17 @@ export class HandedTasks {
   private async logs(id: TaskId, args: unknown[]): Promise<unknown> {
     const { handOvers } = this.init
     if (!(args[1] as LogRequest).follow) return undefined
-    for (let note = handOvers.get(id); note && isUnanswered(note); note = handOvers.get(id))
+    for (let entry = handOvers.get(id); entry && isUnanswered(entry); entry = handOvers.get(id))
       await this.pause(args[3] as AbortSignal)
     return handOvers.get(id)?.task.source === 'note' ? undefined : this.forward(CORE_CALLS.logs, args)
   }
 
-  private async explain(note: Note, request: NonNullable<Note['request']>): Promise<unknown> {
+  private async explain(
+    entry: HandOverRecord,
+    request: NonNullable<HandOverRecord['request']>,
+  ): Promise<unknown> {
     const plan = await this.init.host.control.as('node', CORE_CALLS).plan({ ...request, folder: undefined })
-    return { ...plan, now: this.init.handOvers.viewOf(note).waits }
+    return { ...plan, now: this.init.handOvers.viewOf(entry).waits }
   }
 
   private async pause(signal: AbortSignal | undefined): Promise<void> {

@@ -1,23 +1,29 @@
 import { CodedError, type PeerId, present } from '../../../base/index.ts'
-import { obstacleOf } from '../../../membership/index.ts'
+import { blockerOf } from '../../../membership/index.ts'
 import type { Host, Parts } from '../../../node/index.ts'
 import { NO_SECRETS } from '../../../node/index.ts'
 import { anywhereFeature } from '../../anywhere/index.ts'
 import { filesFeature, type KeeperFiles } from '../../files/index.ts'
-import { obstacleToKeeping } from './choice.ts'
+import { blockerToKeeping } from './choice.ts'
 import { Downloads } from './downloads.ts'
+import { type HandOverRecord, isUnanswered } from './hand-over-record.ts'
 import { HandOvers } from './hand-overs.ts'
 import { HandedTasks } from './handed-tasks.ts'
 import { Keeper } from './keeper.ts'
 import { machineOf, NewTasks } from './new-tasks.ts'
-import { isUnanswered, type Note } from './note.ts'
 import { OutputCopies } from './output-copies.ts'
 
+export {
+  endedHere,
+  type HandOverRecord,
+  handOverSchema,
+  isGivenUp,
+  isUnanswered,
+} from './hand-over-record.ts'
 // For simulations.
 export { HandOvers } from './hand-overs.ts'
 export { Keeper } from './keeper.ts'
 export { TAKE } from './messages.ts'
-export { endedHere, isGivenUp, isUnanswered, type Note, noteSchema } from './note.ts'
 
 export function create(host: Host): Parts {
   // The services of other features exist only after `create`.
@@ -34,15 +40,15 @@ export function create(host: Host): Parts {
       parts?.handOvers.stop()
     },
     handOver: async (request) => parts?.newTasks.submit(request),
-    handedTasks: () => parts?.handOvers.all().flatMap((note) => parts?.handOvers.viewOf(note) ?? []) ?? [],
+    handedTasks: () => parts?.handOvers.all().flatMap((entry) => parts?.handOvers.viewOf(entry) ?? []) ?? [],
     warnings: () => pendingWarnings(parts?.handOvers.all() ?? []),
     answerForTask: (...asked) => parts?.handedTasks.answer(...asked),
   }
 }
 
-function pendingWarnings(notes: readonly Note[]): readonly string[] {
+function pendingWarnings(entries: readonly HandOverRecord[]): readonly string[] {
   return Array.from(
-    Map.groupBy(notes.filter(isUnanswered), ({ keeper }) => keeper.name),
+    Map.groupBy(entries.filter(isUnanswered), ({ keeper }) => keeper.name),
     ([node, [first, ...more]]) => {
       const tasks = more.length === 0 ? `task ${first?.taskId} has` : `${more.length + 1} tasks have`
       const { message, hint } = new CodedError('keeper.pending', { tasks, node })
@@ -72,11 +78,11 @@ function connect(host: Host): {
       const { taskId: subject } = await core.submitHere(request)
       audit.record({ who: `machine ${request.typedOn}`, action: 'task.submit', subject, isFrequent: true })
     },
-    obstacle: (from) => {
-      const order = obstacleOf({ ...node.orders.standing(from), maintenance: undefined })
+    blocker: (from) => {
+      const order = blockerOf({ ...node.orders.adminState(from), maintenance: undefined })
       return order
         ? `${node.rpc.nameOf(from)} is ${order}`
-        : obstacleToKeeping(machineOf(host, identity.peerId))
+        : blockerToKeeping(machineOf(host, identity.peerId))
     },
     remembered: (id) => anywhere.history.get(id),
   })
@@ -84,7 +90,7 @@ function connect(host: Host): {
     ...shared,
     isThere: (peer) => node.membership.isThere(peer) && node.membership.member(peer)?.status !== 'dead',
     onMissed: (peer) => host.hooks.one('sleepers')?.want(peer),
-    reconsider: (note) => newTasks.reconsider(note),
+    reconsider: (entry) => newTasks.reconsider(entry),
     isGone: (peer) => node.orders.isOut(peer),
     own: (id) => node.submitter.get(id),
     secrets: host.hooks.one('secrets') ?? NO_SECRETS,
@@ -94,10 +100,10 @@ function connect(host: Host): {
       // The hourly clean-up deletes a snapshot that is left.
       if (folder && !node.submitter.get(taskId)) files.forgetSnapshot(taskId).catch(() => undefined)
     },
-    download: (note) => downloads.whenFree(note),
+    download: (entry) => downloads.whenFree(entry),
     onFailed: ({ taskId, name }) =>
       events.record({ kind: 'task', type: 'task:failed', detail: { taskId, name } }),
-    onReported: (notes) => void outputs.catchUp(notes),
+    onReported: (entries) => void outputs.catchUp(entries),
     onForgotten: (tasks) => {
       anywhere.history.add(tasks)
       void outputs.remove(tasks.map(({ taskId }) => taskId))
@@ -108,14 +114,14 @@ function connect(host: Host): {
   const newTasks = new NewTasks({ host, anywhere, handOvers, downloads })
   // The tasks of an expelled machine end, wherever they are kept.
   const endExpelled = (): void => {
-    const gone = new Set(host.book.everyone().map(({ nodeId }) => nodeId))
-    for (const name of host.book.names()) gone.delete(name)
+    const gone = new Set(host.registry.everyone().map(({ nodeId }) => nodeId))
+    for (const name of host.registry.names()) gone.delete(name)
     for (const submission of node.submitter.unfinished()) {
       const { typedOn } = submission.task.record
       if (typedOn !== undefined && gone.has(typedOn)) submission.cancel()
     }
   }
-  host.book.onGone(() => host.scheduler.after(0, endExpelled))
+  host.registry.onGone(() => host.scheduler.after(0, endExpelled))
   endExpelled()
   informFiles(host, files, handOvers, downloads)
   return {

@@ -48,7 +48,7 @@ interface KeeperInit {
   /** Resolves when the task is in the journal. */
   readonly submit: (request: RunRequest) => Promise<unknown>
   /** Why this machine takes no task of that one now. */
-  readonly obstacle: (from: PeerId) => string | undefined
+  readonly blocker: (from: PeerId) => string | undefined
   readonly remembered?: (id: TaskId) => TaskView | undefined
   readonly files?: Pick<KeeperFiles, 'receive' | 'isSnapshot'> | undefined
 }
@@ -169,9 +169,9 @@ export class Keeper {
   }
 
   private async take(offer: Offer, owner: PeerId, deciding: Omit<Deciding, 'done'>): Promise<void> {
-    const { rpc, obstacle, submit, submitter, files } = this.init
+    const { rpc, blocker, submit, submitter, files } = this.init
     const { taskId, idempotencyKey, request } = offer
-    const why = obstacle(owner)
+    const why = blocker(owner)
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: this.init.self, why })
     const own = {
       ...request,
@@ -187,9 +187,9 @@ export class Keeper {
       throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
     const { workspace, wanted, isSnapshot = false } = offer.files
     const spared = submitter.unfinished().flatMap(({ task: { record } }) => {
-      const along = filesOf(record.work)
-      const isSameFolder = along?.owner === owner && along.workspace === workspace
-      return isSameFolder ? [...(record.folder?.also ?? []), along.checkpoint ?? []].flat() : []
+      const uploaded = filesOf(record.work)
+      const isSameFolder = uploaded?.owner === owner && uploaded.workspace === workspace
+      return isSameFolder ? [...(record.folder?.also ?? []), uploaded.checkpoint ?? []].flat() : []
     })
     const { signal } = deciding.withdrawal
     const upload = { owner, taskId, workspace, name: folder.path, spared, wanted, isSnapshot }
@@ -206,7 +206,9 @@ export class Keeper {
       submission?.isEnded === true &&
       submission
         .home()
-        .then(() => !submission.homecoming.isExpected && !submission.task.record.folder?.unfetched?.expected)
+        .then(
+          () => !submission.resultDownload.isExpected && !submission.task.record.folder?.unfetched?.expected,
+        )
     const isSettled =
       submission === undefined ||
       (placed && (await Promise.race([placed, sleep(this.init.scheduler, ANSWER_MS)])))

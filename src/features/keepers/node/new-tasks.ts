@@ -30,10 +30,10 @@ import { canPass } from '../../../placement/index.ts'
 import type { Anywhere } from '../../anywhere/index.ts'
 import { shortened } from '../../anywhere/spec.ts'
 import { areNested } from '../../files/index.ts'
-import { chooseKeeper, type Machine, obstacleToKeeping, sleeps } from './choice.ts'
+import { blockerToKeeping, chooseKeeper, type Machine, sleeps } from './choice.ts'
 import type { Downloads } from './downloads.ts'
+import type { HandOverRecord } from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
-import type { Note } from './note.ts'
 
 /** `submit` returns after this time, and the hand-over goes on. */
 const ANSWER_MS_MAX = 3000
@@ -53,12 +53,12 @@ interface NewTasksInit {
   readonly downloads: Pick<Downloads, 'inTurn'>
 }
 
-export function machineOf({ node, book }: Host, peer: PeerId): Machine {
+export function machineOf({ node, registry }: Host, peer: PeerId): Machine {
   const { record, status, self = false } = node.membership.member(peer) ?? {}
   return {
-    ...{ peer, name: book.nameOf(peer) as Machine['name'], record, isAdmin: book.isAdmin(peer) },
+    ...{ peer, name: registry.nameOf(peer) as Machine['name'], record, isAdmin: registry.isAdmin(peer) },
     isThere: self || (status === 'alive' && node.membership.isThere(peer)),
-    standing: node.orders.standing(peer),
+    adminState: node.orders.adminState(peer),
   }
 }
 
@@ -83,8 +83,8 @@ export class NewTasks {
     const named = this.namedKeeper(asked)
     const bound = this.keeperOf(before)
     if (named !== undefined && bound !== undefined && named !== bound) {
-      const why = `a task in --after belongs to ${host.book.nameOf(bound)}`
-      throw new CodedError('keeper.unfit', { node: host.book.nameOf(named), why })
+      const why = `a task in --after belongs to ${host.registry.nameOf(bound)}`
+      throw new CodedError('keeper.unfit', { node: host.registry.nameOf(named), why })
     }
     const wanted = named ?? bound
     const keeper = wanted === undefined ? await this.choose(asked) : this.required(wanted, asked)
@@ -117,10 +117,10 @@ export class NewTasks {
   }
 
   private namedKeeper({ keeper }: RunRequest): PeerId | undefined {
-    const { core, book, identity } = this.init.host
+    const { core, registry, identity } = this.init.host
     if (keeper === undefined) return undefined
-    const peer = keeper === 'here' ? identity.peerId : book.peerOf(core.existing(keeper))
-    if (peer === undefined) throw noSuchNode(keeper, book.names())
+    const peer = keeper === 'here' ? identity.peerId : registry.peerOf(core.existing(keeper))
+    if (peer === undefined) throw noSuchNode(keeper, registry.names())
     return peer
   }
 
@@ -130,8 +130,8 @@ export class NewTasks {
     if (peer === host.identity.peerId) return undefined
     const machine = machineOf(host, peer)
     const why =
-      this.obstacleHere(request) ??
-      obstacleToKeeping({ ...machine, isThere: true }, this.requiredFeatures(request))
+      this.blockerHere(request) ??
+      blockerToKeeping({ ...machine, isThere: true }, this.requiredFeatures(request))
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: machine.name, why })
     return machine
   }
@@ -140,7 +140,7 @@ export class NewTasks {
     return findUsedOptions(this.init.host.taskOptions, request).flatMap((one) => requiredFeature(one) ?? [])
   }
 
-  private obstacleHere(request: RunRequest): string | undefined {
+  private blockerHere(request: RunRequest): string | undefined {
     const { host, handOvers } = this.init
     const { remoteExecute, leaseGating } = host.config.remote
     if (host.node.rights.role !== 'admin') return 'only admins hand tasks over'
@@ -157,9 +157,9 @@ export class NewTasks {
   private async dependencies({ after = [] }: RunRequest): Promise<readonly Dependency[]> {
     const { host, anywhere, handOvers } = this.init
     const find = async ({ taskId, anyEnd }: Omit<Dependency, 'peer' | 'task'>): Promise<Dependency> => {
-      const note = handOvers.get(taskId)
-      if (note !== undefined && note.state !== 'over')
-        return { taskId, anyEnd, peer: note.keeper.peer, task: handOvers.viewOf(note) }
+      const entry = handOvers.get(taskId)
+      if (entry !== undefined && entry.state !== 'over')
+        return { taskId, anyEnd, peer: entry.keeper.peer, task: handOvers.viewOf(entry) }
       const { holder } = await anywhere.mesh.locate(taskId)
       if (holder === undefined) throw new CodedError('task.unknown', { taskId })
       const { task } = holder
@@ -169,7 +169,7 @@ export class NewTasks {
         taskId,
         anyEnd,
         task,
-        peer: (task.submitter && host.book.peerOf(task.submitter)) ?? holder.peer,
+        peer: (task.submitter && host.registry.peerOf(task.submitter)) ?? holder.peer,
       }
     }
     const found: Dependency[] = []
@@ -183,14 +183,14 @@ export class NewTasks {
     const isDone = ({ task, anyEnd, taskId }: Dependency): boolean => {
       const hasSucceeded = task.state === 'completed' || (anyEnd && task.endedUnixMs !== undefined)
       const isArriving =
-        host.node.submitter.get(taskId)?.homecoming.isExpected ??
+        host.node.submitter.get(taskId)?.resultDownload.isExpected ??
         (handOvers.get(taskId)?.state ?? 'over') !== 'over'
       return hasSucceeded && !isArriving
     }
     const peers = [...new Set(before.filter((one) => !isDone(one)).map(({ peer }) => peer))]
     if (peers.length > 1)
       throw new CodedError('keeper.several', {
-        nodes: peers.map((peer) => host.book.nameOf(peer)).join(', '),
+        nodes: peers.map((peer) => host.registry.nameOf(peer)).join(', '),
       })
     return peers[0]
   }
@@ -198,33 +198,33 @@ export class NewTasks {
   /** @returns why a task of a machine that sleeps has no keeper, or `undefined` when it needs none. */
   private async choose(request: RunRequest): Promise<Machine | string | undefined> {
     const { host, handOvers } = this.init
-    const { node, identity, config, book, core } = host
+    const { node, identity, config, registry, core } = host
     const { folder, demand: { session } = {} } = request
     const on =
       request.on
         ?.split(/[\s,]+/)
         .filter(Boolean)
         .map((name) => core.existing(name)) ?? []
-    const isForOthers = on.every((name) => name !== identity.nodeId && book.peerOf(name) !== undefined)
+    const isForOthers = on.every((name) => name !== identity.nodeId && registry.peerOf(name) !== undefined)
     // `--fallback local` means this machine.
     if (!this.sleeps || !isForOthers || request.fallback === 'local' || request.inside !== undefined)
       return undefined
     if (config.hasPrivateTasks) return 'the tasks of this machine are private'
-    const obstacle = this.obstacleHere(request)
-    if (obstacle !== undefined) return obstacle
+    const blocker = this.blockerHere(request)
+    if (blocker !== undefined) return blocker
     // A later `populi run --queue` has to find the tasks of its session here.
     if (session !== undefined) return 'a session stays on its machine without --keeper'
     const { fits, startsHere, isAlone } = await this.prospects(request)
     if (!fits) return undefined
-    const isRelated = (note: Note): boolean =>
-      note.state !== 'over' && folder !== undefined && note.folder?.path === folder.path
+    const isRelated = (entry: HandOverRecord): boolean =>
+      entry.state !== 'over' && folder !== undefined && entry.folder?.path === folder.path
     const related = handOvers
       .all()
       .filter(isRelated)
       .map(({ keeper }) => keeper.peer)
     const others = node.membership
       .members()
-      .filter(({ self, peer }) => !self && !node.orders.standing(peer).isRetired)
+      .filter(({ self, peer }) => !self && !node.orders.adminState(peer).isRetired)
     const machines = others.map(({ peer }) => machineOf(host, peer))
     const wishes = { on, related, needs: this.requiredFeatures(request) }
     // Nothing can start before a machine returns, and then the task should not need this one.
@@ -241,7 +241,11 @@ export class NewTasks {
   }
 
   /** See `HandOvers`. A task goes where those in its `--after` have gone. */
-  async reconsider({ request, keeper, folder }: Note): Promise<Note['keeper'] | CodedError | undefined> {
+  async reconsider({
+    request,
+    keeper,
+    folder,
+  }: HandOverRecord): Promise<HandOverRecord['keeper'] | CodedError | undefined> {
     const { host, handOvers } = this.init
     const first = request?.after?.[0]?.taskId
     const before = first && handOvers.get(first)
@@ -291,7 +295,8 @@ export class NewTasks {
     const { taskId } = names
     checkSize(workOf(host.core.accepted(request)))
     batchFields(request)
-    const begin = (): ReturnType<NewTasks['note']> => this.note({ ...request, names }, keeper, isUnsent)
+    const begin = (): ReturnType<NewTasks['storeHandOver']> =>
+      this.storeHandOver({ ...request, names }, keeper, isUnsent)
     const sent = await withSecretsKept(host.hooks.one('secrets') ?? NO_SECRETS, taskId, asked, () =>
       request.folder === undefined ? begin() : downloads.inTurn(request.folder.path, begin),
     )
@@ -301,11 +306,11 @@ export class NewTasks {
     await Promise.race([syncing, sleep(host.scheduler, ANSWER_MS_MAX)])
     const refusal = this.refusals.get(taskId)
     this.refusals.delete(taskId)
-    const [own, note] = [host.node.submitter.get(taskId), handOvers.get(taskId)]
+    const [own, entry] = [host.node.submitter.get(taskId), handOvers.get(taskId)]
     if (refusal !== undefined && own === undefined) throw refusal
     const view: TaskView = own
       ? { ...taskView(own.task.record), needsThisNode: 'waits_here', noKeeper: refusal?.message }
-      : handOvers.viewOf(present(note, 'the note of a hand-over'))
+      : handOvers.viewOf(present(entry, 'the note of a hand-over'))
     return { ...view, argv: request.argv, folder: view.folder && { ...view.folder, sent } }
   }
 
@@ -349,8 +354,8 @@ export class NewTasks {
     return { isSnapshot, warnings }
   }
 
-  /** Takes the snapshot, and writes the note. */
-  private async note(
+  /** Takes the snapshot, and writes the record. */
+  private async storeHandOver(
     {
       names,
       tasksBefore,
@@ -365,7 +370,7 @@ export class NewTasks {
     const { peer, name } = keeper
     const { taskId } = names
     const scan = { ...request, names, tasksBefore, folderSeen, on: undefined, attached: false }
-    const { sent, request: scanned } = (await host.hooks.one('folders')?.look(scan)) ?? {}
+    const { sent, request: scanned } = (await host.hooks.one('folders')?.scan(scan)) ?? {}
     const { after } = scanned?.folderSeen ?? {}
     const { isSnapshot, warnings } = this.promiseOf(keeper, request)
     warnings.push(...(sent?.warnings ?? []))
@@ -398,7 +403,7 @@ export class NewTasks {
       ...{ node: undefined, leaseId: undefined, reason: undefined, endedUnixMs: undefined },
       ...{ exitCode: undefined, signal: undefined, error: undefined },
     })
-    const note = {
+    const entry = {
       taskId,
       atUnixMs: now,
       keeper: { peer, name },
@@ -408,7 +413,7 @@ export class NewTasks {
       task,
     } as const
     await handOvers.add({
-      ...note,
+      ...entry,
       ...(isUnsent && { isUnsent }),
       folder: folder && { path: folder.path, isSnapshot },
     })

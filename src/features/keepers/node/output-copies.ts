@@ -5,8 +5,8 @@ import { CORE_CALLS, type LogEvent, type LogRequest, type Report } from '../../.
 import { COPIED_LOG, readTaskLog } from '../../../node/index.ts'
 import type { OutputLogs } from '../../../task/index.ts'
 import type { Anywhere } from '../../anywhere/index.ts'
+import type { HandOverRecord } from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
-import type { Note } from './note.ts'
 
 interface OutputCopiesInit {
   readonly logs: OutputLogs
@@ -24,13 +24,13 @@ export class OutputCopies {
   }
 
   /** Copies what is missing, the newest task first. An interrupted copy continues at the next call. Never rejects. */
-  async catchUp(notes: readonly Note[]): Promise<void> {
+  async catchUp(entries: readonly HandOverRecord[]): Promise<void> {
     if (this.isCopying) return
     this.isCopying = true
     try {
-      for (const note of notes.toReversed())
-        if (note.state === 'over' && note.task.source === undefined && note.output === undefined)
-          await this.copy(note)
+      for (const entry of entries.toReversed())
+        if (entry.state === 'over' && entry.task.source === undefined && entry.output === undefined)
+          await this.copy(entry)
     } catch (thrown) {
       this.init.logger.debug({ err: toCodedError(thrown) }, 'output could not be copied from a keeper')
     } finally {
@@ -40,7 +40,7 @@ export class OutputCopies {
 
   async read(id: TaskId, request: LogRequest, report: Report<LogEvent>, signal: AbortSignal): Promise<void> {
     const log = await this.init.logs.open(COPIED_LOG + id)
-    await readTaskLog(log, { isSettled: true, news: async () => undefined }, request, report, signal)
+    await readTaskLog(log, { isSettled: true, nextChange: async () => undefined }, request, report, signal)
   }
 
   /** Never rejects. */
@@ -53,7 +53,7 @@ export class OutputCopies {
     }
   }
 
-  private async copy({ taskId, keeper }: Note): Promise<void> {
+  private async copy({ taskId, keeper }: HandOverRecord): Promise<void> {
     const { logs, forwarding, handOvers } = this.init
     const log = await logs.open(COPIED_LOG + taskId)
     const keep: Report<LogEvent> = async (event) =>
@@ -64,6 +64,6 @@ export class OutputCopies {
       (thrown: unknown) =>
         toCodedError(thrown).code.startsWith('task.') ? ('gone' as const) : Promise.reject(thrown),
     )
-    await handOvers.change(taskId, (note) => ({ ...note, output }))
+    await handOvers.change(taskId, (entry) => ({ ...entry, output }))
   }
 }

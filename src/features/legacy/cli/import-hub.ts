@@ -90,7 +90,7 @@ function render(cli: Cli, rows: readonly Row[], isApplied: boolean): string {
       },
     ],
     rows,
-    cli.look,
+    cli.display,
   )
   return isApplied ? table : `${table}Nothing was changed. To import the data, add --apply.\n`
 }

@@ -17,7 +17,7 @@ import type {
 } from '../../../exec/index.ts'
 import { dedupeKeyOf, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
 import { type Scheduler, sleep } from '../../../node/index.ts'
-import { parsedPayload } from './legacy-letters.ts'
+import { parsedPayload } from './legacy-messages.ts'
 
 const POLL_MS = 250
 
@@ -95,8 +95,8 @@ export class HandOver implements Execution {
     // If the worker has not begun, it no longer finds the task. If it has, it may finish it.
     await this.parts.mesh.acknowledge(this.worker.agent, id)
     await this.send(CANCEL_TYPE, { ...this.names(), reason: 'taken back' }, URGENT)
-    if (this.isUnwanted) return { ...NOT_QUIET, cause: 'killed-on-order' }
-    if (clock.now() >= this.deadline.termAt) return { ...NOT_QUIET, cause: 'deadline' }
+    if (this.isUnwanted) return { ...NOT_TERMINATED, cause: 'killed-on-order' }
+    if (clock.now() >= this.deadline.termAt) return { ...NOT_TERMINATED, cause: 'deadline' }
     return gone
   }
 
@@ -151,7 +151,7 @@ export class HandOver implements Execution {
   }
 }
 
-const NOT_QUIET = { exitCode: undefined, signal: undefined, quiet: false } as const
+const NOT_TERMINATED = { exitCode: undefined, signal: undefined, quiet: false } as const
 
 /** Ends as if the guardian had died: the task is not over, and runs elsewhere when its lease has ended. */
-const lost = (error: ErrorShape): ExecutionEnd => ({ ...NOT_QUIET, cause: 'guardian-lost', error })
+const lost = (error: ErrorShape): ExecutionEnd => ({ ...NOT_TERMINATED, cause: 'guardian-lost', error })

@@ -7,7 +7,7 @@ import { CodedError, type ErrorCode, LIMITS, type ScopeKey, toCodedError } from 
 import type { LegacyNodeRecord } from '../../../http/index.ts'
 import type { HubImportRequest, HubItem, HubOutcome } from '../spec.ts'
 import { LegacyAuthority, type LegacyAuthorityInit } from './legacy-authority.ts'
-import { letterOf } from './legacy-letters.ts'
+import { mailOf } from './legacy-messages.ts'
 import { LegacyRegistry } from './legacy-registry.ts'
 
 /**
@@ -73,7 +73,7 @@ export class HubImport {
         return machine.legacy.usedOnce.get(item.key) !== undefined
       case 'quarantine': {
         const peer = machine.peerOf(item.nodeId)
-        return peer !== undefined && this.init.node.orders.standing(peer).isQuarantined
+        return peer !== undefined && this.init.node.orders.adminState(peer).isQuarantined
       }
     }
   }
@@ -99,7 +99,7 @@ export class HubImport {
   ): Promise<void> {
     const origin = { source, id, createdUnixMs }
     const rowsMax = this.init.messagesMax
-    await this.authority.execute({ type: 'mail.deliver', ...letterOf(message), origin, rowsMax })
+    await this.authority.execute({ type: 'mail.deliver', ...mailOf(message), origin, rowsMax })
   }
 
   /** The holder cannot renew its lease under the old id, but until the promised end no other node gets the key. */

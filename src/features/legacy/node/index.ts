@@ -11,7 +11,7 @@ import {
   type LegacyOptions,
   type StoredMessage,
 } from '../../../http/index.ts'
-import { obstacleOf } from '../../../membership/index.ts'
+import { blockerOf } from '../../../membership/index.ts'
 import { credentialsOf, type WholeConfig } from '../../../node/config/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { ResultKey } from '../../../node/identity/index.ts'
@@ -23,8 +23,8 @@ import type { LEGACY_CALLS } from '../spec.ts'
 import type { HandOverParts } from './hand-over.ts'
 import { HubImport } from './hub-import.ts'
 import { isSilent, LegacyExecutor, legacyWorkerOf, variablesFor } from './legacy-executor.ts'
-import { storedMessage } from './legacy-letters.ts'
 import { createLegacyMesh } from './legacy-mesh.ts'
+import { storedMessage } from './legacy-messages.ts'
 import { LegacyWork } from './legacy-work.ts'
 import { RecentClients } from './recent-clients.ts'
 
@@ -171,7 +171,7 @@ function handOverParts(host: Host): HandOverParts {
     isThere: (nodeId) => {
       const found = node.authority.machine.legacy.nodes.get(nodeId)
       if (found === undefined || isSilent(found.seenUnixMs, node.authorityNow)) return false
-      return obstacleOf(node.orders.standing(legacyPeer(found.since))) === undefined
+      return blockerOf(node.orders.adminState(legacyPeer(found.since))) === undefined
     },
     clock,
     scheduler,
@@ -179,21 +179,21 @@ function handOverParts(host: Host): HandOverParts {
 }
 
 function meshOf(host: Host): LegacyMesh {
-  const { config, book } = host
+  const { config, registry } = host
   const { leaseTtlMs, facade } = config
   return createLegacyMesh({
     ...host,
     leaseTtlMs,
     messagesMax: facade.messagesMax,
-    nameOf: (peer) => book.nodeIdOf(peer),
+    nameOf: (peer) => registry.nodeIdOf(peer),
   })
 }
 
 /** Read from this node's own state, so no other node is asked. */
 function inboxOf({ node }: Host, agent: string): StoredMessage[] {
   const { mailbox } = node.authority.machine.legacy
-  const letters = mailbox.list(agent, Number.POSITIVE_INFINITY, ROWS_MAX)
-  return letters.map((letter) => storedMessage(letter, mailbox.claimOf(letter.id, node.authorityNow)))
+  const messages = mailbox.list(agent, Number.POSITIVE_INFINITY, ROWS_MAX)
+  return messages.map((message) => storedMessage(message, mailbox.claimOf(message.id, node.authorityNow)))
 }
 
 // Simulations run legacy clients without the rest of this feature.

@@ -98,7 +98,7 @@ export class LegacyItem {
   }
 
   /**
-   * While this lease lives, no other node runs the task. It is the lease of the sender or, if the sender took none, one
+   * While this lease lasts, no other node runs the task. It is the lease of the sender or, if the sender took none, one
    * of this node. `undefined`: the lease cannot be had now, or is lost for good.
    */
   private async leaseOfTask(): Promise<Held | undefined> {

@@ -1,11 +1,11 @@
 /** The mailbox for legacy clients. */
 
-import { type Letter, untilOf } from '../../../authority/index.ts'
+import { type MailMessage, untilOf } from '../../../authority/index.ts'
 import { CodedError } from '../../../base/index.ts'
 import type { LegacyMesh, NewMessage, QueueStats, StoredMessage } from '../../../http/index.ts'
-import { obstacleOfRefusal } from '../../../node/index.ts'
+import { blockerOfRefusal } from '../../../node/index.ts'
 import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
-import { letterOf, queueStats, storedMessage } from './legacy-letters.ts'
+import { mailOf, queueStats, storedMessage } from './legacy-messages.ts'
 import { addressOf, claimerNamed } from './legacy-names.ts'
 
 export class LegacyMailbox {
@@ -24,7 +24,7 @@ export class LegacyMailbox {
 
   async deliver(message: NewMessage): Promise<number> {
     const rowsMax = this.init.messagesMax
-    const { id } = await this.authority.execute({ type: 'mail.deliver', ...letterOf(message), rowsMax })
+    const { id } = await this.authority.execute({ type: 'mail.deliver', ...mailOf(message), rowsMax })
     return id
   }
 
@@ -34,7 +34,7 @@ export class LegacyMailbox {
     const { now } = this.authority
     return this.mailbox
       .list(receiver, beforeId, limit)
-      .map((letter) => storedMessage(letter, this.mailbox.claimOf(letter.id, now)))
+      .map((message) => storedMessage(message, this.mailbox.claimOf(message.id, now)))
   }
 
   async claim(receiver: string, claimer: string): Promise<StoredMessage | undefined> {
@@ -48,13 +48,13 @@ export class LegacyMailbox {
     }
     const wanted = { receiver, claimer: claimerNamed(claimer), ttlMs: init.leaseTtlMs }
     const command = { type: 'mail.claim', ...wanted } as const
-    const claimed = await authority.attempt(command, (code) => obstacleOfRefusal(code) !== undefined)
+    const claimed = await authority.attempt(command, (code) => blockerOfRefusal(code) !== undefined)
     if (claimed === undefined || claimed.id === 0) return undefined
     if (this.mailbox.open(claimed.id) === undefined) await authority.confirmed()
-    const letter = this.mailbox.open(claimed.id)
+    const message = this.mailbox.open(claimed.id)
     // Another client has acknowledged the message meanwhile, so the next one is tried.
-    if (letter === undefined) return this.claim(receiver, claimer)
-    return storedMessage(letter, { nodeId: claimer, untilUnixMs: untilOf(claimed) })
+    if (message === undefined) return this.claim(receiver, claimer)
+    return storedMessage(message, { nodeId: claimer, untilUnixMs: untilOf(claimed) })
   }
 
   async acknowledge(receiver: string, id: number): Promise<void> {
@@ -71,7 +71,7 @@ export class LegacyMailbox {
     return this.authority.machine.legacy.mailbox
   }
 
-  private next(receiver: string, claimer: string): Letter | undefined {
-    return this.authority.machine.legacy.nextLetter(receiver, claimer, this.authority.now)
+  private next(receiver: string, claimer: string): MailMessage | undefined {
+    return this.authority.machine.legacy.nextMessage(receiver, claimer, this.authority.now)
   }
 }

@@ -14,7 +14,7 @@ import type { LegacyNodeRecord } from '../../../http/index.ts'
 import type { MemberView, OrderField, OrderStatement } from '../../../membership/index.ts'
 import type { NewOrder } from '../../../node/index.ts'
 import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
-import { checkBytes, checkSize } from './legacy-letters.ts'
+import { checkBytes, checkSize } from './legacy-messages.ts'
 
 /** Clients that join concurrently may take the slot that one of them has freed. These retries are enough for a few dozen. */
 const JOIN_TRIES_MAX = 8

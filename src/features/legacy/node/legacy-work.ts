@@ -10,7 +10,7 @@ import { CANCEL_TYPE, ENVELOPE_TYPE, remoteTaskCancel, remoteTaskEnvelope } from
 import type { StoredMessage } from '../../../http/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
 import { LegacyItem, type LegacyItemInit } from './legacy-item.ts'
-import { parsedPayload } from './legacy-letters.ts'
+import { parsedPayload } from './legacy-messages.ts'
 
 /** Legacy workers poll every five seconds. A poll here costs no message, because the inbox is in the local replica. */
 const POLL_MS = 500

@@ -13,7 +13,7 @@ import {
   type TaskFlags,
   withProject,
 } from '../../../cli/index.ts'
-import { alongText, sentWarnings } from '../../../cli/render/index.ts'
+import { formatUpload, sentWarnings } from '../../../cli/render/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
 import { flag, number, shellLine, text, texts } from '../core/arguments.ts'
@@ -64,8 +64,9 @@ export async function submit(call: AgentCall, work: Work): Promise<{ id: TaskId;
         return send()
       }))
   const { sent } = task.folder ?? {}
-  if (sent !== undefined) notes.push(alongText(sent, request.folder?.inside), ...sentWarnings(sent, request))
-  return { id: task.taskId, notes: notes.map((note) => cut(withToolNames(note))) }
+  if (sent !== undefined)
+    notes.push(formatUpload(sent, request.folder?.inside), ...sentWarnings(sent, request))
+  return { id: task.taskId, notes: notes.map((notice) => cut(withToolNames(notice))) }
 }
 
 /** Only for a node of version 0.3, which ignores `sessionGpus`. */

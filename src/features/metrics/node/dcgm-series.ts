@@ -4,10 +4,10 @@
  */
 
 import { MiB } from '../../../base/index.ts'
-import type { Device, DriverLook } from '../../../gpu/index.ts'
+import type { Device, DriverSample } from '../../../gpu/index.ts'
 import type { Family, Labels, Sample } from '../../../node/index.ts'
 
-type ReadyPoll = Extract<DriverLook, { state: 'ready' }>
+type ReadyPoll = Extract<DriverSample, { state: 'ready' }>
 type Memory = Device['memory']
 
 interface Machine {
@@ -87,10 +87,10 @@ const MEMORY: Readonly<
   },
 }
 
-export function dcgmFamilies(look: ReadyPoll, machine: Machine): readonly Family[] {
-  const devices = look.devices
+export function dcgmFamilies(sample: ReadyPoll, machine: Machine): readonly Family[] {
+  const devices = sample.devices
     .filter(({ uuid }) => 'value' in uuid)
-    .map((device) => ({ device, labels: labelsOf(device, look, machine) }))
+    .map((device) => ({ device, labels: labelsOf(device, sample, machine) }))
   const whole = Object.entries(SERIES).map(([name, { type, help, of }]) => ({
     ...{ name: `DCGM_FI_${name}`, type, help },
     samples: devices.map(({ device, labels }) => ({ labels, value: of(device) })),

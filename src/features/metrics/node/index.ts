@@ -22,7 +22,7 @@ export function create(host: Host): Parts {
     featureFamilies: () => hooks.all('metrics').flatMap((families) => families()),
     problems: async () => (await core.status(0)).problems ?? [],
     members: () => membership.members(),
-    standing: (peer) => orders.standing(peer),
+    adminState: (peer) => orders.adminState(peer),
     isTooOld: (peer) => features.lacks(peer, 'metrics'),
     stats: () => ({ ...statsOf(node, network), changes: audit.counts }),
   })

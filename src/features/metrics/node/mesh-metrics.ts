@@ -8,7 +8,7 @@ import { z } from 'zod'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
 import { nameAmong } from '../../../base/values/index.ts'
 import type { MetricsHandler } from '../../../http/index.ts'
-import type { MemberView, Standing } from '../../../membership/index.ts'
+import type { AdminState, MemberView } from '../../../membership/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
 import { type Family, type Gpus, noSuchNode } from '../../../node/index.ts'
 import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
@@ -32,7 +32,7 @@ interface MeshMetricsInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly rights: Pick<Rights, 'refusalHere' | 'role'>
   readonly members: () => readonly MemberView[]
-  readonly standing: (peer: PeerId) => Standing
+  readonly adminState: (peer: PeerId) => AdminState
   /** Whether the node has a version that cannot answer. */
   readonly isTooOld: (peer: PeerId) => boolean
   readonly stats: () => MeshStats
@@ -69,10 +69,10 @@ export class MeshMetrics implements MetricsHandler {
 
   /** Machines that belong to the mesh, those that are away included. A machine that may not ask others names itself. */
   targets(): readonly string[] {
-    const { self, rights, members, standing } = this.init
+    const { self, rights, members, adminState } = this.init
     if (rights.refusalHere(READ_METRICS.roles) !== undefined) return [self.nodeId]
     const isExpected = ({ self: isSelf, status, peer }: MemberView): boolean =>
-      isSelf || (status !== 'left' && status !== 'unseen' && !standing(peer).isRetired)
+      isSelf || (status !== 'left' && status !== 'unseen' && !adminState(peer).isRetired)
     return members()
       .filter(isExpected)
       .map(({ nodeId }) => nodeId)
@@ -81,7 +81,7 @@ export class MeshMetrics implements MetricsHandler {
   private async own(): Promise<string> {
     const problems = await this.init.problems()
     const { self, version, rights, stats, gpus, config } = this.init
-    const { gpus: offered, look } = gpus.facts
+    const { gpus: offered, sample } = gpus.facts
     const info = { nodename: this.hostname, version, role: rights.role }
     const families = [
       nodeInfo(info),
@@ -91,13 +91,13 @@ export class MeshMetrics implements MetricsHandler {
       ...gpuFamilies(offered, (uuid) => gpus.tasksOn(uuid)),
     ]
     const text = textOf(families, { node: self.nodeId })
-    if (!config.dcgm || look?.state !== 'ready') return text
+    if (!config.dcgm || sample?.state !== 'ready') return text
     const machine = {
       hostname: this.hostname,
       hostLabel: config.hostLabel,
       lastXidOf: (uuid: string) => gpus.lastXids.of(uuid),
     }
-    return text + textOf(dcgmFamilies(look, machine))
+    return text + textOf(dcgmFamilies(sample, machine))
   }
 }
 

@@ -20,7 +20,7 @@ export function addModels(cli: Cli, program: Command): void {
     examples: ['populi models', 'populi models qwen3:14b', 'populi models on', 'populi models share on'],
     run: async (_, [model]) =>
       cli.answer(await cli.clientOf(MODELS_CALLS).models({ model }), (view) =>
-        (model === undefined ? renderModels : renderModelChoice)(view, cli.look),
+        (model === undefined ? renderModels : renderModelChoice)(view, cli.display),
       ),
   }).argument('[model]', 'name of a model, or MODEL@NODE')
   for (const [word, verb] of [
@@ -53,7 +53,7 @@ async function change(cli: Cli, name: 'enabled' | 'share', on: boolean): Promise
   if (view[name] !== on || (name === 'enabled' && on && view.urls.length === 0))
     cli.exitCode = EXIT_WITHOUT_EFFECT
   await cli.answer({ ...view, warnings: [...view.warnings, ...overruled] }, (shown) =>
-    renderModels(shown, cli.look),
+    renderModels(shown, cli.display),
   )
 }
 
@@ -68,6 +68,6 @@ export async function explainModel(cli: Cli, model: string): Promise<boolean> {
       const accepts = `the id of a task or the name of a model, but ${message}`
       throw new CodedError('input.invalid', { field: 'task id', got: model, accepts })
     })
-  if (view !== undefined) await cli.answer(view, () => renderModelChoice(view, cli.look))
+  if (view !== undefined) await cli.answer(view, () => renderModelChoice(view, cli.display))
   return view !== undefined
 }

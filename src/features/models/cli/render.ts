@@ -3,7 +3,7 @@ import type { Cli } from '../../../cli/index.ts'
 import { type Column, printable, renderTable } from '../../../cli/render/index.ts'
 import type { ModelsView, ModelView } from '../spec.ts'
 
-type Look = Cli['look']
+type Display = Cli['display']
 
 const STATES: Readonly<Record<string, string>> = { on_disk: 'on disk', stopped: 'starts when asked for' }
 
@@ -36,27 +36,27 @@ function stateOf({ why, state, detail, openRequests, fitsGpu, hasFailed }: Model
   return why ?? parts.filter((part) => part !== false).join(', ')
 }
 
-export function renderModels(view: ModelsView, look: Look): string {
+export function renderModels(view: ModelsView, display: Display): string {
   const { enabled, share, urls, models } = view
   const none =
     enabled || share
       ? 'No models were found. Start a server such as ollama, and run `populi models share on` on its machine.\n\n'
       : ''
   return (
-    (models.length === 0 ? none : `${renderTable(COLUMNS, models, look)}\n`) +
+    (models.length === 0 ? none : `${renderTable(COLUMNS, models, display)}\n`) +
     lines([
       ...urls.map((url) => `Programs reach the models at ${url}/v1 (OpenAI) and ${url} (ollama).`),
       ...(enabled ? [] : ['The model proxy of this machine is off. To start it, use `populi models on`.']),
       share
         ? 'Your other machines may use the model servers of this one.'
         : 'This machine does not share its model servers. To change this, use `populi models share on`.',
-      ...notes(view),
+      ...notices(view),
     ])
   )
 }
 
 /** The servers of one model, in the order in which they would be asked. */
-export function renderModelChoice(view: ModelsView, look: Look): string {
+export function renderModelChoice(view: ModelsView, display: Display): string {
   const chosen = view.models.find(({ reasons }) => reasons.length === 0)
   const awaited = view.models.find(({ mayWait }) => mayWait)
   const otherwise =
@@ -68,12 +68,12 @@ export function renderModelChoice(view: ModelsView, look: Look): string {
   // The reasons are in the last column, which must not be cut here.
   return (
     lines([`A request ${outcome}.`, '']) +
-    renderTable(COLUMNS, view.models, { ...look, width: undefined }) +
-    lines(notes(view))
+    renderTable(COLUMNS, view.models, { ...display, width: undefined }) +
+    lines(notices(view))
   )
 }
 
-const notes = ({ waiting, warnings }: ModelsView): readonly string[] => [
+const notices = ({ waiting, warnings }: ModelsView): readonly string[] => [
   ...(waiting === 0 ? [] : [`${requests(waiting)} ${waiting === 1 ? 'waits' : 'wait'} for a server.`]),
   ...warnings.map((warning) => `warning: ${warning}`),
 ]

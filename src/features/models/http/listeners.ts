@@ -11,7 +11,7 @@ type Handler = (request: IncomingMessage, response: ServerResponse, isOnLoopback
 /** Longer than clients keep an unused connection, so that none is closed under a new request. */
 const KEEP_ALIVE_MS = 120_000
 
-const LISTEN_TROUBLES: Readonly<Record<string, string>> = {
+const LISTEN_PROBLEMS: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another program uses the port',
   EADDRNOTAVAIL: 'this machine does not have that address',
   EACCES: 'the account of the node may not open the port',
@@ -62,7 +62,7 @@ export class Listeners {
     for (const address of wanted.toSorted((one, other) => widthOf(other) - widthOf(one)))
       if (!this.opened.has(address))
         await this.open(address).catch(({ code = '', message }: NodeJS.ErrnoException) =>
-          failures.push(refusal(address, LISTEN_TROUBLES[code] ?? message)),
+          failures.push(refusal(address, LISTEN_PROBLEMS[code] ?? message)),
         )
     this.failures = failures
   }

@@ -281,7 +281,7 @@ const REQUEST_SENTENCES: Partial<Record<Reason, string>> = {
 
 /** Why a server cannot be asked, for people. */
 export function whyNot({ candidate: { offer, node }, objections }: Verdict): string | undefined {
-  if (objections.join() === 'worker_not_woken') return node.sleep?.note
+  if (objections.join() === 'worker_not_woken') return node.sleep?.notice
   const sentenceOf = (reason: Reason): string | undefined =>
     offer.objection !== undefined &&
     reason === (knownReason(offer.objection.reason) ?? 'worker_refuses_remote')

@@ -25,12 +25,12 @@ import {
 import { type Objection, OwnServer } from './own-server.ts'
 
 /** Why the port offers no models, or only those of an earlier poll. */
-interface Trouble {
+interface ServerProblem {
   readonly is: NoInventory | 'absent' | 'failing'
   readonly why: string
 }
 
-const TROUBLES: Readonly<Record<Exclude<NoInventory, 'needs_key'>, string>> = {
+const PROBLEMS: Readonly<Record<Exclude<NoInventory, 'needs_key'>, string>> = {
   stranger: 'the program there is no model server',
   loading: 'it is not ready yet',
   unavailable: 'it answers 503',
@@ -41,7 +41,7 @@ const TROUBLES: Readonly<Record<Exclude<NoInventory, 'needs_key'>, string>> = {
 const LOADING_POLL_MS = 1000
 
 export class FoundServer extends OwnServer {
-  trouble: Trouble | undefined
+  problem: ServerProblem | undefined
   /** Whether `models.servers` names it. */
   isNamed = false
   /** Until the end of its first poll, it may have any model. */
@@ -72,15 +72,15 @@ export class FoundServer extends OwnServer {
 
   /** A program of an unknown kind is asked only when a list or a request needs that, because a poll may disturb it. */
   get toleratesPolls(): boolean {
-    return this.kind !== 'other' || this.trouble?.is === 'absent' || this.inventory === undefined
+    return this.kind !== 'other' || this.problem?.is === 'absent' || this.inventory === undefined
   }
 
   override get objection(): Objection | undefined {
     const text = (what: string): string => `the server at ${this.id} ${what}`
-    if (this.trouble?.is === 'absent') return { reason: 'model_server_down', text: text('has stopped') }
-    if (this.trouble?.is === 'loading')
+    if (this.problem?.is === 'absent') return { reason: 'model_server_down', text: text('has stopped') }
+    if (this.problem?.is === 'loading')
       return { reason: 'model_server_loading', text: text('is loading a model') }
-    if (this.trouble?.is === 'needs_key')
+    if (this.problem?.is === 'needs_key')
       return {
         reason: 'model_server_down',
         text: text('asks for an API key; `populi models` on its machine says more'),
@@ -89,7 +89,7 @@ export class FoundServer extends OwnServer {
   }
 
   override get isDoubtful(): boolean {
-    return this.trouble?.is === 'failing'
+    return this.problem?.is === 'failing'
   }
 
   override weightsOf(model: ServerModel): string | undefined {
@@ -150,7 +150,7 @@ export class FoundServer extends OwnServer {
       this.isUnknown = false
       this.stopPoll?.()
       if (this.isClosed) return
-      if (this.trouble?.is === 'loading')
+      if (this.problem?.is === 'loading')
         this.stopPoll = this.context.scheduler.after(LOADING_POLL_MS, () => void this.poll())
       this.hashing = this.hashing.then(() => this.hashWeights())
       this.onChange()
@@ -162,7 +162,7 @@ export class FoundServer extends OwnServer {
     // Another program may listen at the port now, and a restarted server may have another file.
     const isNew = await this.processes.renew()
     if (isNew) this.weights.clear()
-    const wasStranger = !isNew && this.trouble?.is === 'stranger'
+    const wasStranger = !isNew && this.problem?.is === 'stranger'
     const known = isNew ? undefined : this.inventory?.kind
     const isBusy = (known ?? 'other') === 'other' && (await this.hasClients())
     if (isBusy && wasStranger) return
@@ -176,7 +176,7 @@ export class FoundServer extends OwnServer {
       const { isAbsent, why = message } = details
       if (isAbsent === true) this.keepNames({ is: 'absent', why: String(why) })
       // A server with one thread answers no poll while it works.
-      else if (this.isIdle) this.trouble = { is: 'failing', why: String(why) }
+      else if (this.isIdle) this.problem = { is: 'failing', why: String(why) }
     }
     this.client.checksHealth = this.kind === 'ollama'
   }
@@ -184,9 +184,9 @@ export class FoundServer extends OwnServer {
   private take(found: Inventory | NoInventory): void {
     if (typeof found === 'object') {
       this.inventory = found
-      this.trouble = found.needsKey === true ? { is: 'needs_key', why: this.keyTrouble() } : undefined
+      this.problem = found.needsKey === true ? { is: 'needs_key', why: this.keyProblem() } : undefined
     } else if (found === 'busy') {
-      this.trouble = this.inventory === undefined ? { is: found, why: TROUBLES.busy } : undefined
+      this.problem = this.inventory === undefined ? { is: found, why: PROBLEMS.busy } : undefined
       if (this.inventory?.kind === 'other')
         this.inventory = {
           ...this.inventory,
@@ -194,11 +194,11 @@ export class FoundServer extends OwnServer {
         }
     } else {
       if (found === 'stranger') this.inventory = undefined
-      this.keepNames({ is: found, why: found === 'needs_key' ? this.keyTrouble() : TROUBLES[found] })
+      this.keepNames({ is: found, why: found === 'needs_key' ? this.keyProblem() : PROBLEMS[found] })
     }
   }
 
-  private keyTrouble(): string {
+  private keyProblem(): string {
     if (this.keyFile === undefined)
       return 'it asks for an API key; name a file with the key under `[models.keyFiles]` in populi.toml, and run `populi models share on` or `populi models on` again'
     return this.client.key === undefined
@@ -206,8 +206,8 @@ export class FoundServer extends OwnServer {
       : `it refuses the API key in ${this.keyFile}; write the right one into that file`
   }
 
-  private keepNames(trouble: Trouble): void {
-    this.trouble = trouble
+  private keepNames(problem: ServerProblem): void {
+    this.problem = problem
     const models = this.models.map((model) => ({ ...model, isLoaded: false, running: undefined }))
     this.inventory &&= { ...this.inventory, models }
   }
@@ -219,7 +219,7 @@ export class FoundServer extends OwnServer {
   }
 
   private async hashWeights(): Promise<void> {
-    if (this.trouble !== undefined) return
+    if (this.problem !== undefined) return
     const weights = new Map<string, string | undefined>()
     let hasChanged = false
     for (const model of this.models) {

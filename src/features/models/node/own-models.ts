@@ -50,7 +50,7 @@ export class OwnModels {
     this.stopScans = context.scheduler.every(SCAN_EVERY_MS, () => {
       // A web server at a usual port is left alone.
       for (const server of this.found)
-        if (server.toleratesPolls && (server.isNamed || server.trouble?.is !== 'stranger')) void server.scan()
+        if (server.toleratesPolls && (server.isNamed || server.problem?.is !== 'stranger')) void server.scan()
     })
   }
 
@@ -112,16 +112,16 @@ export class OwnModels {
   /** The servers that have not told the names of their models yet, mostly because they are loading one. */
   get loading(): readonly string[] {
     return this.found
-      .filter(({ trouble, isUnknown }) => isUnknown || trouble?.is === 'loading')
+      .filter(({ problem, isUnknown }) => isUnknown || problem?.is === 'loading')
       .map(({ id }) => id)
   }
 
   /** Faults of configured servers that need the owner's action. */
   lastingFaults(): readonly string[] {
-    return this.found.flatMap(({ id, trouble, isNamed, keyFile }) => {
-      if (trouble?.is === 'needs_key' && (isNamed || keyFile !== undefined))
-        return `the model server at ${id} cannot be used: ${trouble.why}`
-      return trouble?.is === 'absent' && isNamed
+    return this.found.flatMap(({ id, problem, isNamed, keyFile }) => {
+      if (problem?.is === 'needs_key' && (isNamed || keyFile !== undefined))
+        return `the model server at ${id} cannot be used: ${problem.why}`
+      return problem?.is === 'absent' && isNamed
         ? `the model server at ${id} does not run; start it, or take it out of \`models.servers\` in populi.toml`
         : []
     })
@@ -166,10 +166,10 @@ export class OwnModels {
   warnings(): readonly string[] {
     const count = this.servers.reduce((sum, { models }) => sum + models.length, 0)
     return [
-      ...this.found.flatMap(({ id, trouble, isNamed }) =>
-        trouble !== undefined && (isNamed || !['absent', 'stranger', 'unavailable'].includes(trouble.is))
+      ...this.found.flatMap(({ id, problem, isNamed }) =>
+        problem !== undefined && (isNamed || !['absent', 'stranger', 'unavailable'].includes(problem.is))
           ? [
-              `the server at ${id} cannot be ${trouble.is === 'needs_key' ? 'used' : 'asked for its models'}: ${trouble.why}`,
+              `the server at ${id} cannot be ${problem.is === 'needs_key' ? 'used' : 'asked for its models'}: ${problem.why}`,
             ]
           : [],
       ),

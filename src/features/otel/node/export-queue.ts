@@ -12,13 +12,13 @@ interface ExportQueueInit {
   /** Never rejects, and settles soon after `stop` aborts. */
   readonly post: (items: readonly string[], stop: AbortSignal) => Promise<Posted>
   /** Called when `trouble` has a new text. */
-  readonly onTrouble: (why: string) => void
+  readonly onProblem: (why: string) => void
 }
 
 export class ExportQueue {
   readonly counts = { sent: 0, dropped: 0 }
   /** Why items were last lost or held up; `undefined` when the collector has caught up since. */
-  trouble: string | undefined
+  problem: string | undefined
   private readonly init: ExportQueueInit
   private readonly waiting: string[] = []
   private readonly stopDeadline = new AbortController()
@@ -35,7 +35,7 @@ export class ExportQueue {
   add(items: readonly string[]): void {
     if (this.waiting.length + items.length > LIMITS.otlpWaitingMax) {
       this.counts.dropped += items.length
-      this.reportTrouble(this.trouble ?? 'it is too slow')
+      this.reportProblem(this.problem ?? 'it is too slow')
       return
     }
     this.waiting.push(...items)
@@ -69,9 +69,9 @@ export class ExportQueue {
   private async sendBatch(): Promise<number | undefined> {
     const batch = this.waiting.slice(0, LIMITS.otlpBatchMax)
     const posted = await this.init.post(batch, this.stopDeadline.signal)
-    if (posted.type !== 'taken') this.reportTrouble(posted.why)
-    else if (posted.rejected > 0) this.reportTrouble('it rejected a part of them')
-    else if (this.waiting.length < 2 * LIMITS.otlpBatchMax) this.trouble = undefined
+    if (posted.type !== 'taken') this.reportProblem(posted.why)
+    else if (posted.rejected > 0) this.reportProblem('it rejected a part of them')
+    else if (this.waiting.length < 2 * LIMITS.otlpBatchMax) this.problem = undefined
     if (posted.type === 'later' && this.failures < LIMITS.otlpRetriesMax) {
       const pauseMs = Math.max(posted.afterMs, BATCH_DELAY_MS * 2 ** this.failures)
       this.failures += 1
@@ -85,8 +85,8 @@ export class ExportQueue {
     return undefined
   }
 
-  private reportTrouble(why: string): void {
-    if (why !== this.trouble) this.init.onTrouble(why)
-    this.trouble = why
+  private reportProblem(why: string): void {
+    if (why !== this.problem) this.init.onProblem(why)
+    this.problem = why
   }
 }

@@ -46,7 +46,7 @@ export class OtelExport implements TaskTracer {
       const queue = new ExportQueue({
         scheduler,
         post: (items, stop) => post(to, requestJson(signal, resource, items), stop),
-        onTrouble: (why) => logger.warn({}, troubleText(signal, to, why)),
+        onProblem: (why) => logger.warn({}, problemText(signal, to, why)),
       })
       this.exporters.set(signal, { to, queue })
       logger.info({ signal, to: to.url.origin }, 'the node sends to an OpenTelemetry collector')
@@ -77,10 +77,10 @@ export class OtelExport implements TaskTracer {
 
   /** For `populi status`. */
   warnings(): readonly string[] {
-    const troubles = [...this.exporters].flatMap(([signal, { to, queue }]) =>
-      queue.trouble === undefined ? [] : [troubleText(signal, to, queue.trouble)],
+    const problems = [...this.exporters].flatMap(([signal, { to, queue }]) =>
+      queue.problem === undefined ? [] : [problemText(signal, to, queue.problem)],
     )
-    return [...this.configWarnings, ...troubles]
+    return [...this.configWarnings, ...problems]
   }
 
   async stop(): Promise<void> {
@@ -94,5 +94,5 @@ export class OtelExport implements TaskTracer {
 }
 
 /** Only the origin is shown, because the rest of an address can hold a key. */
-const troubleText = (signal: Signal, { url }: Destination, why: string): string =>
+const problemText = (signal: Signal, { url }: Destination, why: string): string =>
   `the collector at ${url.origin} does not take the ${signal} of this node, because ${why}; check the collector, its address and the headers`

@@ -5,7 +5,7 @@
 
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
-import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
 import { shownText } from '../../../base/values/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
 import type { OtelConfig } from '../spec.ts'
@@ -147,7 +147,7 @@ class Variables {
     try {
       return path && readTextFile(path, LIMITS.writtenFileBytesMax)
     } catch (cause) {
-      return this.ignore(name, `the path of a PEM file (${fileTrouble(cause)})`)
+      return this.ignore(name, `the path of a PEM file (${describeFileError(cause)})`)
     }
   }
 
@@ -180,7 +180,7 @@ function readHeaders(dataDir: string, given: string): Pairs {
   try {
     text = readTextFile(path, LIMITS.writtenFileBytesMax)
   } catch (cause) {
-    throw cause instanceof CodedError ? cause : refuse(fileTrouble(cause))
+    throw cause instanceof CodedError ? cause : refuse(describeFileError(cause))
   }
   const headers = text.split('\n').flatMap((line, index) => {
     if (/^\s*(#|$)/.test(line)) return []

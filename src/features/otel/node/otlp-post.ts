@@ -37,7 +37,7 @@ export async function post(to: Destination, json: string, stop: AbortSignal): Pr
     if (!RETRYABLE.has(statusCode)) return { type: 'refused', why }
     return { type: 'later', why, afterMs: 1000 * (Number(headers['retry-after']) || 0) }
   } catch (cause) {
-    const why = late.aborted || stop.aborted ? 'it did not answer in time' : troubleOf(cause)
+    const why = late.aborted || stop.aborted ? 'it did not answer in time' : problemOf(cause)
     return { type: 'later', why, afterMs: 0 }
   }
 }
@@ -58,7 +58,7 @@ async function send(to: Destination, json: string, signal: AbortSignal): Promise
   })
 }
 
-function troubleOf(cause: unknown): string {
+function problemOf(cause: unknown): string {
   const code = cause instanceof Error && 'code' in cause ? String(cause.code) : 'an unknown error'
   if (code === 'ECONNREFUSED') return 'nothing listens there'
   if (code.startsWith('HPE_')) return 'it does not speak HTTP/1.1, so this may be its port for gRPC'

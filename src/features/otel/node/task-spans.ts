@@ -98,7 +98,7 @@ function stagesOf(history: readonly TaskChange[]): readonly Stage[] {
   let [change] = history
   let placedFor: string | undefined
   for (const next of history) {
-    // The history also has notes, which repeat the state.
+    // The history also has entries, which repeat the state.
     const isNewWait = next.state === 'queued' && next.reason !== change?.reason
     if (change === undefined || (next.state === change.state && !isNewWait)) continue
     // A task that falls back to its submitter is offered there without being placed.

@@ -5,42 +5,52 @@ import { momentText as moment } from '../../../base/values/index.ts'
 import { ago, isTroubled, linkText, ordersOf, reasonText, sentenceOf } from '../../../cli/render/index.ts'
 import { gib, isThere, timeSince } from '../render/overview.ts'
 import type { MeshMachineView, MeshTaskView } from '../spec.ts'
-import { chart, type Line, type Look, wrapped } from './spans.ts'
+import { chart, type Display, type Line, wrapped } from './spans.ts'
 import { type Shown, selectionOf, type TopState, timeOf } from './state.ts'
 import { waitingLines } from './task-rows.ts'
 
 const LABEL = 12
 
-export function detailLines(what: Shown, state: TopState, look: Look): readonly Line[] {
+export function detailLines(what: Shown, state: TopState, display: Display): readonly Line[] {
   const { machine, task } = selectionOf(state, what.view)
   if (state.pane === 'output') return outputLines(what, task)
-  if (machine !== undefined) return machineLines(machine, what, look)
-  if (task !== undefined) return taskLines(task, what, look)
+  if (machine !== undefined) return machineLines(machine, what, display)
+  if (task !== undefined) return taskLines(task, what, display)
   return [['It is not there any more. Escape goes back.']]
 }
 
 /** Names and values. A long value goes on below itself, and a missing one takes no line. */
 function fields(
-  look: Look,
+  display: Display,
   values: readonly (readonly [name: string, value: string | undefined])[],
 ): readonly Line[] {
   return values.flatMap(([name, value]) =>
     value === undefined || value === ''
       ? []
-      : wrapped(value, look.columns - LABEL).map((part, at): Line => {
+      : wrapped(value, display.columns - LABEL).map((part, at): Line => {
           return [['dim', (at === 0 ? name : '').padEnd(LABEL)], part]
         }),
   )
 }
 
-function machineLines(machine: MeshMachineView, { view }: Shown, look: Look): readonly Line[] {
-  const { nodeId, status, lastSeenAgoMs, version, labels, addresses, driver, figures, trouble } = machine
+function machineLines(machine: MeshMachineView, { view }: Shown, display: Display): readonly Line[] {
+  const {
+    nodeId,
+    status,
+    lastSeenAgoMs,
+    version,
+    labels,
+    addresses,
+    driver,
+    figures,
+    trouble: problem,
+  } = machine
   const tasks = view.tasks.filter(({ node, state }) => node === nodeId && state === 'running')
   const seen = lastSeenAgoMs === undefined ? 'not seen lately' : `last seen ${ago(lastSeenAgoMs)}`
   const faults = view.banners.filter(({ node }) => node === nodeId)
   return [
     [['bold', nodeId], isThere(machine) ? '' : `  ${seen}`],
-    ...fields(look, [
+    ...fields(display, [
       ['status', machine.self ? 'this machine' : `${status}, ${seen}`],
       [
         'link',
@@ -54,20 +64,20 @@ function machineLines(machine: MeshMachineView, { view }: Shown, look: Look): re
       ['labels', labels.join(', ')],
       ['addresses', addresses.join(' ')],
       ['driver', driver],
-      ['trouble', trouble],
+      ['trouble', problem],
       ['metrics', figures.from === 'record' ? 'from its record, which has no load and no tasks' : undefined],
       ...faults.map(({ fault, remedy }) => ['fault', `${fault}. Remedy: ${remedy}`] as const),
       ...tasks.map(({ name, taskId }) => ['runs', `"${name}" (task ${taskId})`] as const),
     ]),
-    ...machine.gpus.flatMap((gpu) => gpuLines(gpu, look)),
+    ...machine.gpus.flatMap((gpu) => gpuLines(gpu, display)),
   ]
 }
 
 function gpuLines(
   { uuid, name, state, reason, heldBy, now, hour, memoryMib }: MeshMachineView['gpus'][number],
-  look: Look,
+  display: Display,
 ): readonly Line[] {
-  const width = Math.max(10, Math.min(60, look.columns - LABEL - 20))
+  const width = Math.max(10, Math.min(60, display.columns - LABEL - 20))
   const bars = (
     title: string,
     values: readonly (number | undefined)[] | undefined,
@@ -83,25 +93,25 @@ function gpuLines(
   return [
     [],
     [['bold', name], `  ${state}${heldBy === undefined ? '' : `, ${heldBy}`}`, ['dim', `  ${uuid}`]],
-    ...fields(look, [['because', reason === undefined ? undefined : reasonText(reason)]]),
+    ...fields(display, [['because', reason === undefined ? undefined : reasonText(reason)]]),
     ...bars('load', hour?.gpuPercent, 100, `${now?.gpuPercent ?? '?'} %`),
     ...bars('memory', hour?.usedMib, memoryMib, `${gib(now?.usedMib ?? 0)} GiB`),
     ...bars('heat', hour?.temperatureC, 100, `${now?.temperatureC ?? '?'} °C`),
     ...fields(
-      look,
+      display,
       (evidence ?? []).map((one) => ['evidence', one] as const),
     ),
   ]
 }
 
-function taskLines(task: MeshTaskView, what: Shown, look: Look): readonly Line[] {
+function taskLines(task: MeshTaskView, what: Shown, display: Display): readonly Line[] {
   const { view } = what
   const time = timeOf(what)
   const detail = what.task?.taskId === task.taskId ? what.task.detail : undefined
-  const waits = task.waits === undefined ? [] : waitingLines(task, view, time, look.columns).slice(1)
+  const waits = task.waits === undefined ? [] : waitingLines(task, view, time, display.columns).slice(1)
   return [
     [['bold', `"${task.name}"`], `  task ${task.taskId}`],
-    ...fields(look, [
+    ...fields(display, [
       ['state', task.now],
       [
         'since',
@@ -115,7 +125,7 @@ function taskLines(task: MeshTaskView, what: Shown, look: Look): readonly Line[]
     ...(waits.length === 0 ? [] : [[], [['bold', 'WHAT MUST CHANGE']] as const, ...waits]),
     ...(detail === undefined ? [] : [[], [['bold', 'HISTORY']] as const]),
     ...fields(
-      look,
+      display,
       (detail?.history ?? []).map(({ state, node, atUnixMs, reason }) => [
         state,
         `${moment(atUnixMs)}${node === undefined ? '' : ` ${node}`}${reason === undefined ? '' : `, ${sentenceOf(reason)}`}`,

@@ -18,22 +18,22 @@ export function listedLine(task: ListedTask, self: string, nowUnixMs: number): L
   ]
 }
 
-export const noteLines = (note: string, columns: number): readonly Line[] =>
-  wrapped(note, columns - 2).map((part) => ['  ', ['dim', part]])
+export const noticeLines = (notice: string, columns: number): readonly Line[] =>
+  wrapped(notice, columns - 2).map((part) => ['  ', ['dim', part]])
 
 export function scheduleLines(schedules: readonly ScheduleSummary[], columns: number): readonly Line[] {
-  if (schedules.length === 0) return noteLines(NO_SCHEDULES, columns)
-  return schedules.flatMap(({ name, when, next, trouble = '', runs: [last] }): Line[] => [
+  if (schedules.length === 0) return noticeLines(NO_SCHEDULES, columns)
+  return schedules.flatMap(({ name, when, next, problem = '', runs: [last] }): Line[] => [
     ['  ', ['bold', name], `  ${next}`, ['dim', `  ${when}`]],
     last === undefined ? ['      has not run yet'] : ['      last: ', [last.colour, last.text]],
-    ...wrapped(trouble, columns - 6).map((part): Line => ['      ', ['yellow', part]]),
+    ...wrapped(problem, columns - 6).map((part): Line => ['      ', ['yellow', part]]),
   ])
 }
 
-export const modelLines = ({ models, notes }: ModelsSummary, columns: number): readonly Line[] => [
+export const modelLines = ({ models, notices }: ModelsSummary, columns: number): readonly Line[] => [
   ...models.flatMap(({ name, about, machines }): Line[] => [
     ['  ', ['bold', name], ['dim', `  ${about}`]],
     ...machines.map((machine) => ['      ', machine]),
   ]),
-  ...notes.flatMap((note) => noteLines(note, columns)),
+  ...notices.flatMap((notice) => noticeLines(notice, columns)),
 ]

@@ -43,7 +43,7 @@ export class LiveTop {
   /** The last request for a list. */
   private listing = { key: '', at: 0, isOpen: false }
   private heardAt: number
-  private trouble: string | undefined
+  private problem: string | undefined
   private task: TaskText | undefined
   private output: AbortController | undefined
   /** The lines on the screen, so that only changed ones are written. */
@@ -108,9 +108,9 @@ export class LiveTop {
       try {
         this.view = await this.cli.clientOf(OVERVIEW_CALLS).overview()
         this.heardAt = this.cli.io.now()
-        this.trouble = undefined
+        this.problem = undefined
       } catch (thrown) {
-        this.trouble = messageOf(thrown)
+        this.problem = messageOf(thrown)
       }
       this.draw()
       // Without a leader, some answers take as long as the pause.
@@ -202,8 +202,8 @@ export class LiveTop {
 
   /** Shows the result of some work, or why it failed. */
   private report(work: Promise<string | undefined>): void {
-    const show = (note: string | undefined): void => {
-      if (note !== undefined) this.state = { ...this.state, note }
+    const show = (notice: string | undefined): void => {
+      if (notice !== undefined) this.state = { ...this.state, notice }
       this.draw()
     }
     work.then(show, (thrown: unknown) => show(messageOf(thrown)))
@@ -261,19 +261,19 @@ export class LiveTop {
   }
 
   private drawLines(): void {
-    const { io, look } = this.cli
+    const { io, display } = this.cli
     const { columns, rows } = io.terminal.size
     const what = {
       view: this.shownView(),
       heardAt: this.heardAt,
       now: io.now(),
-      trouble: this.trouble,
+      problem: this.problem,
       task: this.task,
     }
     const lines = screen(what, this.state, {
       columns: columns || 80,
       rows: rows || 24,
-      paint: look.paint,
+      paint: display.paint,
       isUnicode: hasUnicode(io),
     })
     const changed = lines.flatMap((line, at) =>

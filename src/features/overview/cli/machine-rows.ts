@@ -5,7 +5,7 @@ import {
   type Gpu,
   gpuWork,
   isThere,
-  machineNotes,
+  machineNotices,
   machineWork,
   memoryText,
   noGpu,
@@ -59,7 +59,7 @@ function placeOf(machine: MeshMachineView): string | undefined {
 /** Says why the machine or the GPU gets no work, or else what it works on. */
 function workOf({ machine, gpu, isFirst }: Row, view: OverviewView): Line {
   const work = gpu === undefined ? machineWork(machine, view) : gpuWork(gpu, view)
-  const spans = [...(isFirst ? machineNotes(machine) : []), ...work]
+  const spans = [...(isFirst ? machineNotices(machine) : []), ...work]
   return spans.flatMap((span, at) => (at === 0 ? [span] : [', ', span]))
 }
 

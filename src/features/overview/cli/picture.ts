@@ -4,9 +4,9 @@ import { type Colour, shortName } from '../../../cli/render/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
 import { counted, shown, summaryOf } from '../render/overview.ts'
 import { detailLines } from './details.ts'
-import { listedLine, modelLines, noteLines, scheduleLines } from './list-rows.ts'
+import { listedLine, modelLines, noticeLines, scheduleLines } from './list-rows.ts'
 import { machineRows } from './machine-rows.ts'
-import { drawn, type Line, type Look, wrapped } from './spans.ts'
+import { type Display, drawn, type Line, wrapped } from './spans.ts'
 import {
   isOld,
   machineKey,
@@ -30,30 +30,30 @@ const KEYS = 'Enter open  l output  c stop  t tasks  s schedules  m models  ? ke
 const LIST_KEYS = 'arrows select  Enter opens  l output  c stop  / search  Escape goes back'
 
 /** Renders everything without scrolling, for `--once` or a pipe. */
-export function wholePicture(what: Shown, look: Look): readonly string[] {
-  const rows = [...bannerRows(what, look, Number.POSITIVE_INFINITY), ...meshRows(what, '', look)]
+export function wholePicture(what: Shown, display: Display): readonly string[] {
+  const rows = [...bannerRows(what, display, Number.POSITIVE_INFINITY), ...meshRows(what, '', display)]
   const { schedules, models } = what.view
   return [
     title(what),
     ...rows.map(({ line }) => line),
-    ...(schedules?.length ? paneLines(what, { ...START, pane: 'schedules' }, look) : []),
-    ...(models?.models.length ? paneLines(what, { ...START, pane: 'models' }, look) : []),
-  ].map((line) => drawn(line, look))
+    ...(schedules?.length ? paneLines(what, { ...START, pane: 'schedules' }, display) : []),
+    ...(models?.models.length ? paneLines(what, { ...START, pane: 'models' }, display) : []),
+  ].map((line) => drawn(line, display))
 }
 
 /** Exactly as many lines as the terminal has, or fewer. */
 export function screen(
   what: Shown,
   state: TopState,
-  look: Look & { readonly rows: number },
+  display: Display & { readonly rows: number },
 ): readonly string[] {
-  const height = Math.max(1, look.rows - 2)
+  const height = Math.max(1, display.rows - 2)
   const body =
-    state.pane === 'mesh' ? meshBody(what, state, look, height) : paneBody(what, state, look, height)
+    state.pane === 'mesh' ? meshBody(what, state, display, height) : paneBody(what, state, display, height)
   const lines = [title(what), ...body, ...Array.from({ length: height - body.length }, (): Line => [])]
-  const all = look.rows < 3 ? lines.slice(0, look.rows) : [...lines, footer(what.view, state)]
-  const text = all.map((line) => drawn(line, look))
-  return isOld(what) ? text.map((line, at) => (at === 0 ? line : look.paint('dim', line))) : text
+  const all = display.rows < 3 ? lines.slice(0, display.rows) : [...lines, footer(what.view, state)]
+  const text = all.map((line) => drawn(line, display))
+  return isOld(what) ? text.map((line, at) => (at === 0 ? line : display.paint('dim', line))) : text
 }
 
 function title(what: Shown): Line {
@@ -67,8 +67,8 @@ function title(what: Shown): Line {
 type ShownBanner = Pick<BannerView, 'fault'> & Partial<BannerView>
 
 /** @param height lines for whole banners. The first one is always shown. */
-function bannerRows({ view, trouble }: Shown, { columns }: Look, height: number): readonly Row[] {
-  const own = trouble === undefined ? [] : [{ fault: trouble, node: undefined }]
+function bannerRows({ view, problem }: Shown, { columns }: Display, height: number): readonly Row[] {
+  const own = problem === undefined ? [] : [{ fault: problem, node: undefined }]
   const all = [...own, ...view.banners].map(({ node, subject, fault, remedy }: ShownBanner) => {
     const about = [node, subject && shortName(subject)].filter((part) => part !== undefined).join(', ')
     const words = `${about === '' ? '' : `${about}: `}${fault}${remedy === undefined ? '' : `. Remedy: ${remedy}`}`
@@ -86,7 +86,7 @@ function bannerRows({ view, trouble }: Shown, { columns }: Look, height: number)
 
 const BANNER_MARK = ' ! '
 
-function meshRows(what: Shown, filter: string, { columns }: Look): readonly Row[] {
+function meshRows(what: Shown, filter: string, { columns }: Display): readonly Row[] {
   const { view } = what
   const { machines, running, waiting, ended } = shown(view, filter)
   const width = columns - MARK.length
@@ -109,11 +109,11 @@ function meshRows(what: Shown, filter: string, { columns }: Look): readonly Row[
   ]
 }
 
-function listRows(what: Shown, { partOf }: TopState, { columns }: Look): readonly Row[] {
-  const { found = { tasks: [], notes: [LOADING] }, node } = what.view
+function listRows(what: Shown, { partOf }: TopState, { columns }: Display): readonly Row[] {
+  const { found = { tasks: [], notices: [LOADING] }, node } = what.view
   return [
     text('bold', partOf === undefined ? 'ALL TASKS' : `MEMBERS OF TASK ${partOf}`),
-    ...found.notes.flatMap((note) => noteLines(note, columns)).map((line) => ({ line })),
+    ...found.notices.flatMap((notice) => noticeLines(notice, columns)).map((line) => ({ line })),
     ...found.tasks.map((task) => ({
       key: taskKey(task),
       line: [MARK, ...listedLine(task, node, timeOf(what))],
@@ -128,10 +128,10 @@ const MARK = '  '
 const SELECTED_MARK: Line = [['bold', '> ']]
 
 /** Scrolls as far as the selection needs. */
-function meshBody(what: Shown, state: TopState, look: Look, height: number): readonly Line[] {
+function meshBody(what: Shown, state: TopState, display: Display, height: number): readonly Line[] {
   // In a small window the machines matter more.
-  const kept = bannerRows(what, look, height / 3).slice(0, height / 2)
-  const rows = state.listsAll ? listRows(what, state, look) : meshRows(what, state.filter, look)
+  const kept = bannerRows(what, display, height / 3).slice(0, height / 2)
+  const rows = state.listsAll ? listRows(what, state, display) : meshRows(what, state.filter, display)
   const size = height - kept.length
   const last = rows.findLastIndex(({ key }) => key !== undefined && key === state.selected)
   const from = Math.max(0, Math.min(last + 2 - size, rows.length - size))
@@ -142,23 +142,23 @@ function meshBody(what: Shown, state: TopState, look: Look, height: number): rea
   return [...kept.map(({ line }) => line), ...marked.slice(from, from + size)]
 }
 
-function paneLines(what: Shown, state: TopState, look: Look): readonly Line[] {
+function paneLines(what: Shown, state: TopState, display: Display): readonly Line[] {
   const { schedules, models } = what.view
-  const loading = noteLines(LOADING, look.columns)
+  const loading = noticeLines(LOADING, display.columns)
   switch (state.pane) {
     case 'help':
       return HELP
     case 'schedules':
-      return [[['bold', 'SCHEDULES']], ...(schedules ? scheduleLines(schedules, look.columns) : loading)]
+      return [[['bold', 'SCHEDULES']], ...(schedules ? scheduleLines(schedules, display.columns) : loading)]
     case 'models':
-      return [[['bold', 'MODELS']], ...(models ? modelLines(models, look.columns) : loading)]
+      return [[['bold', 'MODELS']], ...(models ? modelLines(models, display.columns) : loading)]
     default:
-      return detailLines(what, state, look)
+      return detailLines(what, state, display)
   }
 }
 
-function paneBody(what: Shown, state: TopState, look: Look, height: number): readonly Line[] {
-  const lines = paneLines(what, state, look)
+function paneBody(what: Shown, state: TopState, display: Display, height: number): readonly Line[] {
+  const lines = paneLines(what, state, display)
   const hidden = Math.max(0, lines.length - height)
   const scrolled = Math.min(state.scrolled, hidden)
   const from = state.pane === 'output' ? hidden - scrolled : scrolled
@@ -166,7 +166,7 @@ function paneBody(what: Shown, state: TopState, look: Look, height: number): rea
 }
 
 function footer(view: TopView, state: TopState): Line {
-  const { asksToStop, isTyping, filter, note, pane } = state
+  const { asksToStop, isTyping, filter, notice, pane } = state
   if (asksToStop !== undefined) {
     const { name, node } = taskOf(view, `task ${asksToStop}`) ?? { name: asksToStop }
     return [
@@ -181,7 +181,7 @@ function footer(view: TopView, state: TopState): Line {
       ['bold', `Show only: ${filter}_`],
       ['dim', '  Enter keeps the filter, Escape ends it'],
     ]
-  if (note !== undefined) return [['bold', note]]
+  if (notice !== undefined) return [['bold', notice]]
   if (pane !== 'mesh') return [['dim', 'arrows scroll  Escape goes back  c stop  ? keys']]
   return filter === ''
     ? [['dim', state.listsAll ? LIST_KEYS : KEYS]]

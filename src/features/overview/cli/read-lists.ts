@@ -30,10 +30,10 @@ export async function readTasks(
     ...{ mesh: isAdmin, partOf, limit: LIMITS.topTasksMax },
     text: filter.slice(0, LIMITS.taskSearchCharsMax) || undefined,
   })
-  const notes = [
+  const notices = [
     ...unasked.map(unaskedText),
     ...(tasks.length === 0 ? ['No task was found.'] : []),
     ...(next === undefined ? [] : [`These are the newest ${tasks.length}. / searches older ones too.`]),
   ]
-  return { found: { tasks: tasks.map((task) => listedTask(task, node)), notes } }
+  return { found: { tasks: tasks.map((task) => listedTask(task, node)), notices } }
 }

@@ -5,7 +5,7 @@ import { cutText, type Paint, printable, type Span, textWidth } from '../../../c
 
 export type Line = readonly Span[]
 
-export interface Look {
+export interface Display {
   readonly columns: number
   readonly paint: Paint
   /** Whether the terminal shows more than ASCII. */
@@ -35,7 +35,7 @@ const inAscii = (text: string): string =>
 const textOf = (span: Span): string => (typeof span === 'string' ? span : span[1])
 
 /** The line as the terminal gets it, cut at its right edge. Text of other machines cannot move the cursor. */
-export function drawn(line: Line, { columns, paint, isUnicode }: Look): string {
+export function drawn(line: Line, { columns, paint, isUnicode }: Display): string {
   let columnsLeft = columns
   let text = ''
   for (const span of line) {

@@ -18,7 +18,7 @@ export interface TaskText {
 
 /** Each of these is read only while it is on the screen. */
 export interface Lists {
-  readonly found?: { readonly tasks: readonly ListedTask[]; readonly notes: readonly string[] }
+  readonly found?: { readonly tasks: readonly ListedTask[]; readonly notices: readonly string[] }
   readonly schedules?: readonly ScheduleSummary[]
   readonly models?: ModelsSummary
 }
@@ -31,12 +31,12 @@ export interface Shown {
   readonly heardAt: number
   readonly now: number
   /** The error of the last poll. */
-  readonly trouble?: string | undefined
+  readonly problem?: string | undefined
   readonly task?: TaskText | undefined
 }
 
-export const isOld = ({ now, heardAt, trouble }: Shown): boolean =>
-  trouble !== undefined || now - heardAt >= OLD_MS
+export const isOld = ({ now, heardAt, problem }: Shown): boolean =>
+  problem !== undefined || now - heardAt >= OLD_MS
 
 /** Uses the node's clock, like all times of the view. Time stops while the view is stale. */
 export const timeOf = (what: Shown): number =>
@@ -60,14 +60,14 @@ export interface TopState {
   /** The task that is stopped if the user confirms. */
   readonly asksToStop: TaskId | undefined
   /** The result of the last key press, or the reason why it did nothing. */
-  readonly note: string | undefined
+  readonly notice: string | undefined
   /** Lines that a long pane is scrolled: down from its top, and for output up from its end. */
   readonly scrolled: number
 }
 
 export const START: TopState = {
   ...{ pane: 'mesh', selected: undefined, place: 0, scrolled: 0, filter: '', isTyping: false },
-  ...{ asksToStop: undefined, note: undefined, listsAll: false, partOf: undefined },
+  ...{ asksToStop: undefined, notice: undefined, listsAll: false, partOf: undefined },
 }
 
 /** The effect of a key press. */
@@ -106,7 +106,7 @@ export function selectionOf({ selected }: TopState, view: TopView) {
 
 /** @param page how many lines a page has. */
 export function press(before: TopState, key: Key, view: TopView, page: number): Pressed {
-  const state = { ...before, note: undefined }
+  const state = { ...before, notice: undefined }
   if (key === 'ctrl-c') return { state, action: { type: 'leave' } }
   if (key === 'ctrl-l') return { state, action: { type: 'redraw' } }
   if (state.asksToStop !== undefined) return answer(state, key, view)
@@ -165,14 +165,15 @@ function type(state: TopState, key: Key): TopState {
 function answer(asked: TopState, key: Key, view: TopView): Pressed {
   const state = { ...asked, asksToStop: undefined }
   const task = taskOf(view, `task ${asked.asksToStop}`)
-  if (key !== 'y' && key !== 'Y') return { state: { ...state, note: 'nothing was stopped' } }
-  if (task === undefined || hasEnded(task)) return { state: { ...state, note: 'the task has ended already' } }
-  return { state: { ...state, note: `"${task.name}" is being stopped` }, action: { type: 'stop', task } }
+  if (key !== 'y' && key !== 'Y') return { state: { ...state, notice: 'nothing was stopped' } }
+  if (task === undefined || hasEnded(task))
+    return { state: { ...state, notice: 'the task has ended already' } }
+  return { state: { ...state, notice: `"${task.name}" is being stopped` }, action: { type: 'stop', task } }
 }
 
 function command(state: TopState, key: Key, view: TopView): Pressed {
   const { machine, task } = selectionOf(state, view)
-  const say = (note: string): Pressed => ({ state: { ...state, note } })
+  const say = (notice: string): Pressed => ({ state: { ...state, notice } })
   switch (key) {
     case '/':
       return { state: { ...toMesh(state), isTyping: true } }

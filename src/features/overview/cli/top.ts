@@ -13,7 +13,7 @@ export function addTop(cli: Cli, program: Command): void {
       'The screen is refreshed every two seconds. Arrows select, Enter opens, `l` shows the output of a task, `c` stops it, `d` drains a machine, `t` lists all tasks, `s` the schedules and `m` the models, `/` filters, `?` lists the keys, and `q` leaves. Without a terminal, one snapshot is printed.',
     examples: ['populi top', 'populi top --once', 'populi top --json'],
     run: async ({ once }) => {
-      const { io, look, json } = cli
+      const { io, display, json } = cli
       const view = await cli.clientOf(OVERVIEW_CALLS).overview()
       const isLive = once !== true && !json && io.stdout.isTerminal && io.env['TERM'] !== 'dumb'
       if (isLive && (io.isStdinTerminal || io.terminal.streams.length > 0)) {
@@ -31,7 +31,7 @@ export function addTop(cli: Cli, program: Command): void {
         (json ? [] : [readSchedules, readModels]).map((read) => read(cli).catch(() => undefined)),
       )
       const now = io.now()
-      const size = { columns: look.width ?? COLUMNS, paint: look.paint, isUnicode: hasUnicode(io) }
+      const size = { columns: display.width ?? COLUMNS, paint: display.paint, isUnicode: hasUnicode(io) }
       await cli.answer(
         view,
         () =>

@@ -52,7 +52,7 @@ interface OverviewInit {
     readonly membership: { members(): readonly MemberView[] }
     readonly submitter: Submitter
     readonly queue: PlacementQueue
-    readonly worker: Pick<Worker, 'book'>
+    readonly worker: Pick<Worker, 'attemptTable'>
     readonly orders: Pick<OrdersDriver, 'nameOf'>
     canReach(peer: PeerId): boolean
   }
@@ -127,7 +127,7 @@ export class MeshOverview {
       hourOf: (uuid) => gpus.hours.of(uuid, clock.now()),
       tasks: node.submitter.records(),
       waiting: node.queue.waiting(LIMITS.overviewExplainedMax),
-      guests: [...node.worker.book.live].flatMap(({ task }) =>
+      guests: [...node.worker.attemptTable.live].flatMap(({ task }) =>
         task.submitter === self.peerId ? [] : [task.record],
       ),
       nameOf: (peer) => node.orders.nameOf(peer) ?? peer,

@@ -27,7 +27,7 @@ interface OwnFacts {
 }
 
 export function ownPart(facts: OwnFacts): OverviewPart {
-  const { gpus, others = [], driver, cuda, trouble } = facts.gpus ?? { gpus: [] }
+  const { gpus, others = [], driver, cuda, trouble: problem } = facts.gpus ?? { gpus: [] }
   const { now, nameOf, hourOf } = facts
   // Tasks that run come before those that wait, which may be thousands.
   const ordered = facts.tasks
@@ -35,7 +35,7 @@ export function ownPart(facts: OwnFacts): OverviewPart {
     .toSorted((a, b) => Number(a.state === 'queued') - Number(b.state === 'queued'))
   const told = ordered.slice(0, LIMITS.overviewTasksMax).map((record) => toldTask(record, facts))
   return fitting({
-    ...{ driver, cuda, trouble, others, usage: facts.usage },
+    ...{ driver, cuda, trouble: problem, others, usage: facts.usage },
     gpus: gpus.map((gpu) => ({
       ...gpu,
       hour: hourOf(gpu.uuid),
@@ -65,7 +65,7 @@ function toldTask(record: TaskRecord, { waiting, now }: OwnFacts): ToldTask {
   const { taskId, name, work, state, attempt, reason, createdUnixMs, history, outcome } = record
   const turn = waiting.findIndex((one) => one.taskId === taskId)
   const plan = waiting[turn]?.plan
-  // A submitter that was away notes the state again when it is back.
+  // A submitter that was away records the state again when it is back.
   const since = history.find((change) => change.state === state && change.leaseId === attempt?.leaseId)
   return {
     ...{ taskId, state, reason, node: attempt?.nodeId, leaseId: attempt?.leaseId },

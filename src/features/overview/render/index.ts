@@ -10,7 +10,7 @@ export {
   gib,
   gpuWork,
   isThere,
-  machineNotes,
+  machineNotices,
   machineWork,
   memoryText,
   named,

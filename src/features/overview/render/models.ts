@@ -14,7 +14,7 @@ export interface ModelsSummary {
     readonly machines: readonly Span[]
   }[]
   /** Sentences below the list. */
-  readonly notes: readonly string[]
+  readonly notices: readonly string[]
 }
 
 export function modelsSummary({ enabled, share, urls, models, warnings }: ModelsView): ModelsSummary {
@@ -29,7 +29,7 @@ export function modelsSummary({ enabled, share, urls, models, warnings }: Models
       const about = [...(bytes === undefined ? [] : [sizeText(bytes)]), ...servers].join(', ')
       return { name, about, machines: places.map(placeSpan) }
     }),
-    notes: [
+    notices: [
       ...(models.length === 0 ? [none] : []),
       ...urls.map((url) => `Programs reach the models at \`${url}/v1\`.`),
       ...warnings,

@@ -61,7 +61,7 @@ export function awayText({ status, lastSeenAgoMs, isAsleep }: MeshMachineView): 
 }
 
 /** Says why the machine gets no work, or why little is known about it. */
-export function machineNotes(machine: MeshMachineView): readonly Span[] {
+export function machineNotices(machine: MeshMachineView): readonly Span[] {
   const orders = ordersOf(machine)
   return [
     ...(machine.status === 'suspect' ? [['yellow', 'does not answer'] as const] : []),

@@ -11,7 +11,7 @@ export interface ScheduleSummary {
   /** Such as `next in 5 h 10 min on attic`. */
   readonly next: string
   /** Why it does not run as its author meant. */
-  readonly trouble: string | undefined
+  readonly problem: string | undefined
   /** The newest first. */
   readonly runs: readonly RunSummary[]
 }
@@ -25,12 +25,12 @@ export interface RunSummary extends Pick<ScheduleRunView, 'run' | 'taskId'> {
 const MINUTE_MS = 60_000
 
 export function scheduleSummary(schedule: ScheduleView, nowUnixMs: number): ScheduleSummary {
-  const { name, settings, obstacle, warning, runs } = schedule
+  const { name, settings, obstacle: blocker, warning, runs } = schedule
   return {
     name,
     when: settings === undefined ? '' : `${settings.cron} ${settings.zone}`,
     next: nextText(schedule, nowUnixMs),
-    trouble: obstacle ?? warning,
+    problem: blocker ?? warning,
     runs: runs.map((run) => runSummary(run, nowUnixMs)),
   }
 }

@@ -19,7 +19,7 @@ export function addReload(cli: Cli, program: Command): void {
       cli.answer(await cli.clientOf(REACTIONS_CALLS).reactions({ does: 'reload' }), (view) => {
         const { rules, channels, paths = [] } = view
         const named = paths.length === 0 ? '' : `${counted(paths.length, 'path')}, `
-        return `${named}${counted(rules.length, 'rule')} and ${counted(channels.length, 'channel')} are in force.\n${warningLines(view, cli.look)}`
+        return `${named}${counted(rules.length, 'rule')} and ${counted(channels.length, 'channel')} are in force.\n${warningLines(view, cli.display)}`
       }),
   })
 }
@@ -33,7 +33,7 @@ export function addReactions(cli: Cli, program: Command): void {
     examples: ['populi reactions'],
     run: async () =>
       cli.answer(await cli.clientOf(REACTIONS_CALLS).reactions({ does: 'show' }), (view) =>
-        renderReactions(view, cli.look),
+        renderReactions(view, cli.display),
       ),
   })
   addTestCommands(cli, reactions)
@@ -49,7 +49,7 @@ function addTestCommands(cli: Cli, reactions: Command): void {
     run: async ({ since = WEEK_MS }) =>
       cli.answer(
         await cli.clientOf(REACTIONS_CALLS).replayRules({ sinceUnixMs: cli.io.now() - since }),
-        (view) => renderReplay(view, cli.look),
+        (view) => renderReplay(view, cli.display),
       ),
   }).option(
     '--since <when>',
@@ -80,7 +80,7 @@ function addMuting(cli: Cli, reactions: Command): void {
     const state = forMs === 0 ? 'not muted' : `muted for ${duration(forMs)}`
     await cli.answer(
       await cli.clientOf(REACTIONS_CALLS).reactions({ does: 'mute', forMs }),
-      (view) => `The rules are ${state}.\n${warningLines(view, cli.look)}`,
+      (view) => `The rules are ${state}.\n${warningLines(view, cli.display)}`,
     )
   }
   addCommand(cli, reactions, 'mute', {

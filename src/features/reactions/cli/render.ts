@@ -4,7 +4,7 @@ import type { Cli } from '../../../cli/index.ts'
 import { type Column, printable, renderFields, renderTable } from '../../../cli/render/index.ts'
 import type { ReactionsView, ReplayView } from '../spec.ts'
 
-type Look = Cli['look']
+type Display = Cli['display']
 
 const OUTCOMES: Readonly<Record<string, string>> = {
   brief: 'skipped (did not last)',
@@ -33,7 +33,7 @@ const countsText = (counts: Readonly<Record<string, number>>): string =>
     .flatMap(([outcome, count]) => (count === 0 ? [] : [`${count} ${OUTCOMES[outcome] ?? outcome}`]))
     .join(', ') || 'nothing'
 
-export const warningLines = ({ warnings }: ReactionsView, { paint }: Look): string =>
+export const warningLines = ({ warnings }: ReactionsView, { paint }: Display): string =>
   warnings.map((text) => `${paint('yellow', `! ${printable(text)}`)}\n`).join('')
 
 const CHANNELS: readonly Column<ReactionsView['channels'][number]>[] = [
@@ -43,7 +43,7 @@ const CHANNELS: readonly Column<ReactionsView['channels'][number]>[] = [
   { title: 'SO FAR', cell: ({ counts }) => countsText(counts) },
 ]
 
-export function renderReactions(view: ReactionsView, look: Look): string {
+export function renderReactions(view: ReactionsView, display: Display): string {
   const { rules, channels, others, path, warnings } = view
   const advice =
     channels.length + others.length + warnings.length > 0
@@ -59,12 +59,12 @@ export function renderReactions(view: ReactionsView, look: Look): string {
           ['do', does],
           ['so far', countsText(counts)],
         ],
-        look,
+        display,
       ),
     ),
-    channels.length === 0 ? '' : renderTable(CHANNELS, channels, look),
+    channels.length === 0 ? '' : renderTable(CHANNELS, channels, display),
     others.length === 0 ? '' : `Other machines with rules: ${printable(others.join(', '))}.\n`,
-    warningLines(view, look),
+    warningLines(view, display),
   ]
     .filter((part) => part !== '')
     .join('\n')
@@ -81,8 +81,8 @@ const MATCHES: readonly Column<ReplayView['matches'][number]>[] = [
   { title: 'MESSAGE', cell: ({ text }) => text },
 ]
 
-export function renderReplay({ rules, events, matches }: ReplayView, look: Look): string {
+export function renderReplay({ rules, events, matches }: ReplayView, display: Display): string {
   const fired = matches.filter(({ outcome }) => outcome === 'fired').length
-  const table = matches.length === 0 ? '' : `${renderTable(MATCHES, matches, look)}\n`
+  const table = matches.length === 0 ? '' : `${renderTable(MATCHES, matches, display)}\n`
   return `${table}${counted(rules, 'rule')} would have fired ${counted(fired, 'time')} for ${counted(events, 'event')} of this machine. Nothing was sent or changed.\n`
 }

@@ -8,10 +8,10 @@ import type { Claim } from './claims.ts'
 import { type Message, variablesOf } from './deliver.ts'
 import { RULE_OUTCOMES, type Verdict } from './judge.ts'
 import { Tally } from './memory.ts'
-import { causesOf, identityOf, isFault, orderReasonOf } from './news.ts'
-import type { Letter } from './outbox.ts'
+import type { Notification } from './outbox.ts'
 import { publicPart } from './relay.ts'
 import { type Act, type Argv, type Channel, digestOf, type RuleSet } from './rule.ts'
+import { causesOf, identityOf, isFault, orderReasonOf } from './rule-event.ts'
 import { textOf } from './wording.ts'
 
 interface DeedsInit {
@@ -20,7 +20,7 @@ interface DeedsInit {
   readonly audit: Pick<Audit, 'record'>
   /** The calls of the node, which the audit log records under this name. */
   readonly controlFor: (who: string) => Pick<CoreClient, 'submit' | 'order' | 'orders'>
-  readonly post: (letter: Letter) => Promise<void>
+  readonly post: (message: Notification) => Promise<void>
   readonly deliver: (channel: Channel, message: Message) => Promise<void>
   readonly wins: (claim: Claim) => Promise<boolean>
 }
@@ -39,30 +39,30 @@ export class Deeds {
   }
 
   carryOut(verdict: Verdict, set: RuleSet): void {
-    const { rule, news, outcome } = verdict
+    const { rule, news: event, outcome } = verdict
     this.tally.add(rule.name, outcome)
     const who = `rule ${rule.name}`
     if (outcome === 'watched')
-      this.init.audit.record({ who, action: 'rule.watch', subject: textOf(news), isFrequent: true })
+      this.init.audit.record({ who, action: 'rule.watch', subject: textOf(event), isFrequent: true })
     else if (outcome === 'flood') this.reportFlood(verdict, set)
     else if (outcome === 'fired') this.fire(verdict, set)
   }
 
   private fire(verdict: Verdict, { channels }: RuleSet): void {
-    const { rule, news } = verdict
-    const { key, isUnique } = identityOf(news)
-    const id = digestOf(rule.id, key, isUnique ? 0 : news.atUnixMs)
-    const message = { id, text: textOf(news), rule: rule.name, event: publicPart(news) }
+    const { rule, news: event } = verdict
+    const { key, isUnique } = identityOf(event)
+    const id = digestOf(rule.id, key, isUnique ? 0 : event.atUnixMs)
+    const message = { id, text: textOf(event), rule: rule.name, event: publicPart(event) }
     // `lasts` is a part of the key, so that a second rule can remind of a fault later.
     const claim = {
       key: digestOf(key, rule.lastsMs),
       isUnique,
-      silent: news.detail['silentSubmitter']?.toString(),
+      silent: event.detail['silentSubmitter']?.toString(),
     }
-    const waitedMs = isFault(news.type) ? rule.lastsMs : 0
+    const waitedMs = isFault(event.type) ? rule.lastsMs : 0
     const posted = this.post(
       channels.filter(({ name }) => rule.notify.includes(name)),
-      { message, atUnixMs: news.atUnixMs + waitedMs, claim },
+      { message, atUnixMs: event.atUnixMs + waitedMs, claim },
     )
     if (rule.speak !== undefined) this.speak(rule.speak, message, posted)
     for (const act of rule.acts)
@@ -75,17 +75,17 @@ export class Deeds {
   /** Channels with the same destination share their claims, whatever their names. Each machine has a desktop of its own. */
   private async post(
     channels: readonly Channel[],
-    letter: Omit<Letter, 'channel'> & { claim: Claim },
+    message: Omit<Notification, 'channel'> & { claim: Claim },
   ): Promise<void> {
     await Promise.all(
       channels.map(({ name: channel, ...to }) => {
-        const claim = { ...letter.claim, key: digestOf(letter.claim.key, { ...to, token: undefined }) }
-        return this.init.post({ ...letter, channel, claim: to.type === 'desktop' ? undefined : claim })
+        const claim = { ...message.claim, key: digestOf(message.claim.key, { ...to, token: undefined }) }
+        return this.init.post({ ...message, channel, claim: to.type === 'desktop' ? undefined : claim })
       }),
     )
   }
 
-  /** Silence must not look like good news, so the channels of the rule get a last message, or else those of the others. */
+  /** Silence must not suggest that all is well, so the channels of the rule get a last message, or else those of the others. */
   private reportFlood({ rule, atUnixMs }: Verdict, { rules, channels }: RuleSet): void {
     const { self, audit } = this.init
     const span = durationText(LIMITS.ruleFloodMuteMs)
@@ -116,9 +116,9 @@ export class Deeds {
       })
   }
 
-  private async act(act: Act, { rule, news }: Verdict, message: Message): Promise<void> {
+  private async act(act: Act, { rule, news: event }: Verdict, message: Message): Promise<void> {
     const control = this.init.controlFor(`rule ${rule.name}`)
-    const causes = [...causesOf(news), rule.name]
+    const causes = [...causesOf(event), rule.name]
     if (act.type === 'run') {
       const env = { ...variablesOf(message), [CAUSED_BY_VARIABLE]: causes.join(' ') }
       await control.submit({
@@ -131,10 +131,10 @@ export class Deeds {
       })
       return
     }
-    const node = act.node ?? news.node
-    if (node === undefined || news.isHearsay === true)
+    const node = act.node ?? event.node
+    if (node === undefined || event.isHearsay === true)
       throw new CodedError('input.invalid', {
-        ...{ field: `event for ${act.type}`, got: news.type },
+        ...{ field: `event for ${act.type}`, got: event.type },
         accepts: 'an event about a machine, from that machine or from an admin',
       })
     const field = act.type === 'drain' ? 'maintenance' : 'quarantine'

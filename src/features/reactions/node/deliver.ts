@@ -4,13 +4,13 @@ import { spawn } from 'node:child_process'
 import type { IncomingMessage } from 'node:http'
 import { homedir } from 'node:os'
 import { z } from 'zod'
-import { CodedError, fileTrouble, isSecretVariable, LIMITS, unreachable } from '../../../base/index.ts'
+import { CodedError, describeFileError, isSecretVariable, LIMITS, unreachable } from '../../../base/index.ts'
 import { durationText } from '../../../base/values/index.ts'
 import { absent } from '../../../node/control/index.ts'
 import { requestOutside, toJson } from '../../../node/index.ts'
 import { isMacos, isOutsideMacDesktop } from '../../../os/index.ts'
-import { newsSchema } from './news.ts'
 import type { Argv, Channel } from './rule.ts'
+import { ruleEventSchema } from './rule-event.ts'
 
 const TITLE = 'Populi'
 /** With these, a server says that it will never take this message. */
@@ -23,7 +23,7 @@ export const messageSchema = z.object({
   text: z.string(),
   /** Both are absent in a test message. */
   rule: absent(z.string()),
-  event: absent(newsSchema),
+  event: absent(ruleEventSchema),
 })
 export type Message = z.infer<typeof messageSchema>
 
@@ -112,7 +112,7 @@ async function post(to: Extract<Channel, { url: string }>, body: object, signal:
   }).catch((thrown: unknown) => {
     throw new CodedError('notify.failed', {
       channel,
-      why: signal.aborted ? TOO_SLOW : networkTrouble(thrown),
+      why: signal.aborted ? TOO_SLOW : networkProblem(thrown),
     })
   })
   const { statusCode: status = 0 } = answer
@@ -165,7 +165,7 @@ function withoutSecrets(text: string, to: Extract<Channel, { url: string }>): st
 }
 
 /** Only the code, because the message of the error may contain the address. */
-function networkTrouble(thrown: unknown): string {
+function networkProblem(thrown: unknown): string {
   const code = thrown instanceof Error && 'code' in thrown ? String(thrown.code) : undefined
   if (code !== undefined && /CERT|LEAF_SIGNATURE/.test(code))
     return `this machine does not trust the certificate of its server (${code})`
@@ -196,7 +196,7 @@ function execute(
     signal.addEventListener('abort', end, { once: true })
     child.on('error', (cause) => {
       signal.removeEventListener('abort', end)
-      fail(`${program} cannot be started, because ${fileTrouble(cause)}`)
+      fail(`${program} cannot be started, because ${describeFileError(cause)}`)
     })
     child.on('exit', (code, killedBy) => {
       signal.removeEventListener('abort', end)

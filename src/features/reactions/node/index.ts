@@ -20,7 +20,8 @@ export function create(host: Host): Parts<typeof REACTIONS_CALLS, Reactions> {
     members: () => node.membership.members(),
     refreshRecord: () => node.membership.refreshRecord(),
     noticeSleep: () => void node.absences.recentMs(),
-    isUnfetched: (id) => [...node.worker.book.ended].some(({ task }) => String(task.record.taskId) === id),
+    isUnfetched: (id) =>
+      [...node.worker.attemptTable.ended].some(({ task }) => String(task.record.taskId) === id),
     controlFor: (who) => control.as(who, CORE_CALLS),
   }
   const reactions = new Reactions(init)

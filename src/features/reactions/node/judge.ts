@@ -6,6 +6,7 @@
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { marksSchema, remember } from './memory.ts'
+import type { Rule } from './rule.ts'
 import {
   causesOf,
   ENDS_OF_FAULTS,
@@ -13,15 +14,14 @@ import {
   identityOf,
   isFault,
   isLoss,
-  type News,
-  newsSchema,
   RECOVERIES,
   RELAYED,
+  type RuleEvent,
+  ruleEventSchema,
   SCHEDULE_ENDS,
   subjectOf,
   TASK_ENDS,
-} from './news.ts'
-import type { Rule } from './rule.ts'
+} from './rule-event.ts'
 
 const MINUTE_MS = 60_000
 /** A machine that was away has found the others again after this time. */
@@ -45,7 +45,7 @@ export const RULE_OUTCOMES = [
 
 export interface Verdict {
   readonly rule: Rule
-  readonly news: News
+  readonly news: RuleEvent
   readonly outcome: (typeof RULE_OUTCOMES)[number]
   readonly atUnixMs: number
 }
@@ -60,7 +60,7 @@ interface Surroundings {
 /** A fault that has not lasted long enough yet, or whose rule is muted. */
 const waitSchema = z.object({
   rule: z.string(),
-  news: newsSchema,
+  news: ruleEventSchema,
   dueUnixMs: z.number(),
   wasCutOff: z.boolean(),
   isMuted: z.boolean().optional(),
@@ -145,12 +145,12 @@ export class Judge {
     for (const [key, { rule }] of this.waits) if (!rules.some(({ id }) => id === rule)) this.waits.delete(key)
   }
 
-  hear(news: News, now: number): readonly Verdict[] {
-    if (news.type === 'node:slept' || news.type === 'node:started') this.cameBack(news, now)
+  hear(event: RuleEvent, now: number): readonly Verdict[] {
+    if (event.type === 'node:slept' || event.type === 'node:started') this.cameBack(event, now)
     return this.rules.flatMap((rule) => {
-      const brief = this.endWaits(rule, news, now)
-      const outcome = this.consider(rule, news, now)
-      return outcome === undefined ? brief : [...brief, { rule, news, outcome, atUnixMs: now }]
+      const brief = this.endWaits(rule, event, now)
+      const outcome = this.consider(rule, event, now)
+      return outcome === undefined ? brief : [...brief, { rule, news: event, outcome, atUnixMs: now }]
     })
   }
 
@@ -177,7 +177,7 @@ export class Judge {
   }
 
   /** This node has seen nothing for a while, so it cannot know yet whether faults have lasted. */
-  private cameBack({ type }: News, now: number): void {
+  private cameBack({ type }: RuleEvent, now: number): void {
     if (type === 'node:slept') this.settledUnixMs = now + SETTLE_MS
     for (const [key, wait] of this.waits) {
       // After a start, only members report that their fault has ended.
@@ -186,8 +186,8 @@ export class Judge {
     }
   }
 
-  private endWaits(rule: Rule, news: News, now: number): readonly Verdict[] {
-    return faultsEndedBy(rule, news).flatMap((key) => {
+  private endWaits(rule: Rule, event: RuleEvent, now: number): readonly Verdict[] {
+    return faultsEndedBy(rule, event).flatMap((key) => {
       const wait = this.waits.get(key)
       this.waits.delete(key)
       return wait === undefined ? [] : [{ rule, news: wait.news, outcome: 'brief', atUnixMs: now }]
@@ -195,60 +195,61 @@ export class Judge {
   }
 
   /** @returns `undefined` when the rule does not match, or waits. */
-  private consider(rule: Rule, news: News, now: number): Verdict['outcome'] | undefined {
-    const faults = faultsEndedBy(rule, news)
+  private consider(rule: Rule, event: RuleEvent, now: number): Verdict['outcome'] | undefined {
+    const faults = faultsEndedBy(rule, event)
     const wasTold = faults.filter((key) => this.told.delete(key)).length > 0
-    if (!rule.on.some((type) => type === news.type)) return undefined
-    if (RECOVERIES.includes(news.type)) {
-      if (faults.length > 0) return wasTold ? this.fire(rule, news, now) : undefined
+    if (!rule.on.some((type) => type === event.type)) return undefined
+    if (RECOVERIES.includes(event.type)) {
+      if (faults.length > 0) return wasTold ? this.fire(rule, event, now) : undefined
       // A node finds everything anew after its own start or sleep.
-      if (news.detail['was'] === 'unseen' || now < this.settledUnixMs) return undefined
+      if (event.detail['was'] === 'unseen' || now < this.settledUnixMs) return undefined
     }
-    if (!matches(rule, news) || this.isRepeated(rule, news, now)) return undefined
-    if (rule.nodes.length === 0 && this.isLaptopSleep(news)) return 'laptop'
-    if (isToldByItsArray(rule, news)) return 'member'
-    const dueUnixMs = this.dueOf(rule, news, now)
-    if (dueUnixMs <= now) return this.fire(rule, news, now)
-    const key = keyOf(rule, news.type, news)
-    if (!this.waits.has(key)) remember(this.waits, key, { rule: rule.id, news, dueUnixMs, wasCutOff: false })
+    if (!matches(rule, event) || this.isRepeated(rule, event, now)) return undefined
+    if (rule.nodes.length === 0 && this.isLaptopSleep(event)) return 'laptop'
+    if (isToldByItsArray(rule, event)) return 'member'
+    const dueUnixMs = this.dueOf(rule, event, now)
+    if (dueUnixMs <= now) return this.fire(rule, event, now)
+    const key = keyOf(rule, event.type, event)
+    if (!this.waits.has(key))
+      remember(this.waits, key, { rule: rule.id, news: event, dueUnixMs, wasCutOff: false })
     return undefined
   }
 
-  private isRepeated(rule: Rule, news: News, now: number): boolean {
-    if (!RELAYED.includes(news.type)) return false
-    const key = `${rule.id} ${identityOf(news).key}`
+  private isRepeated(rule: Rule, event: RuleEvent, now: number): boolean {
+    if (!RELAYED.includes(event.type)) return false
+    const key = `${rule.id} ${identityOf(event).key}`
     const isKnown = this.seen.has(key)
     remember(this.seen, key, now)
     return isKnown
   }
 
-  private isLaptopSleep({ type, node }: News): boolean {
+  private isLaptopSleep({ type, node }: RuleEvent): boolean {
     const comesOrGoes = /^(member|link):/.test(type) && (isLoss(type) || RECOVERIES.includes(type))
     return comesOrGoes && node !== undefined && this.around.isLaptop(node)
   }
 
-  private dueOf({ lastsMs }: Rule, { type }: News, now: number): number {
+  private dueOf({ lastsMs }: Rule, { type }: RuleEvent, now: number): number {
     if (!isFault(type)) return now
     const mayBeAway = now < this.settledUnixMs || this.around.isLaptop(this.around.self)
     return now + Math.max(lastsMs, isLoss(type) && mayBeAway ? SETTLE_MS : 0)
   }
 
-  private fire(rule: Rule, news: News, now: number): Verdict['outcome'] {
-    const causes = causesOf(news)
+  private fire(rule: Rule, event: RuleEvent, now: number): Verdict['outcome'] {
+    const causes = causesOf(event)
     if (causes.includes(rule.name) || causes.length >= LIMITS.ruleChainMax) return 'recursion'
-    const key = keyOf(rule, news.type, news)
+    const key = keyOf(rule, event.type, event)
     const last = this.cooldowns.get(key)
     // The clock may have been set back.
     if (last !== undefined && Math.abs(now - last) < rule.cooldownMs) return 'cooldown'
     const outcome = rule.watch ? 'watched' : this.admit(rule, now)
     if (outcome === 'muted' || outcome === 'flood') {
       const dueUnixMs = Math.max(this.mutedUntilUnixMs, this.floods.get(rule.id) ?? 0)
-      if (isFault(news.type))
-        remember(this.waits, key, { rule: rule.id, news, dueUnixMs, wasCutOff: false, isMuted: true })
+      if (isFault(event.type))
+        remember(this.waits, key, { rule: rule.id, news: event, dueUnixMs, wasCutOff: false, isMuted: true })
       return outcome
     }
     if (rule.cooldownMs > 0) remember(this.cooldowns, key, now)
-    if (isFault(news.type)) remember(this.told, key, now)
+    if (isFault(event.type)) remember(this.told, key, now)
     return outcome
   }
 
@@ -263,23 +264,23 @@ export class Judge {
 }
 
 /** A rule that acts, or that asks for machines, reasons or single members, needs each member. */
-function isToldByItsArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: News): boolean {
+function isToldByItsArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: RuleEvent): boolean {
   if (detail['arrayIndex'] === undefined || !TASK_ENDS.includes(type) || type === 'task:fallback')
     return false
   const arrayName = String(detail['name']).replace(/\[\d+\]$/, '')
   return acts.length + nodes.length + reasons.length === 0 && allows(tasks, arrayName)
 }
 
-const keyOf = ({ id }: Rule, type: string, news: News): string => `${id} ${type} ${subjectOf(news)}`
+const keyOf = ({ id }: Rule, type: string, event: RuleEvent): string => `${id} ${type} ${subjectOf(event)}`
 
-const faultsEndedBy = (rule: Rule, news: News): readonly string[] =>
-  ENDS_OF_FAULTS.has(news.type)
-    ? rule.on.filter((type) => FAULTS[type]?.includes(news.type)).map((type) => keyOf(rule, type, news))
+const faultsEndedBy = (rule: Rule, event: RuleEvent): readonly string[] =>
+  ENDS_OF_FAULTS.has(event.type)
+    ? rule.on.filter((type) => FAULTS[type]?.includes(event.type)).map((type) => keyOf(rule, type, event))
     : []
 
 function matches(
   { nodes, tasks, reasons, ranLongerThanMs }: Rule,
-  { type, node, reason, detail }: News,
+  { type, node, reason, detail }: RuleEvent,
 ): boolean {
   if (!allows(nodes, node) || !allows(reasons, reason)) return false
   if (SCHEDULE_ENDS.includes(type)) return allows(tasks, detail['schedule']?.toString())
@@ -300,7 +301,7 @@ const GONE = ['member:suspect', 'member:dead', 'member:left', 'member:removed']
 /** The verdicts of `rules` on past events, up to `now`. */
 export function replay(
   rules: readonly Rule[],
-  events: readonly News[],
+  events: readonly RuleEvent[],
   around: Omit<Surroundings, 'isAlone'> & { readonly others: readonly string[] },
   now: number,
 ): readonly Verdict[] {

@@ -15,51 +15,51 @@ const PAUSE_MS_MAX = 60_000
 const FRESH_MS = 60_000
 
 /** `elsewhere`: another machine sends it. `failed` counts attempts. */
-export const LETTER_OUTCOMES = ['sent', 'elsewhere', 'failed', 'dropped'] as const
-type LetterOutcome = (typeof LETTER_OUTCOMES)[number]
+export const MESSAGE_OUTCOMES = ['sent', 'elsewhere', 'failed', 'dropped'] as const
+type MessageOutcome = (typeof MESSAGE_OUTCOMES)[number]
 
-export const letterSchema = z.object({
+export const notificationSchema = z.object({
   channel: z.string(),
   message: messageSchema,
   atUnixMs: z.number(),
   /** Absent when this machine sends the message, whatever the others do. */
   claim: absent(claimSchema),
 })
-export type Letter = z.infer<typeof letterSchema>
+export type Notification = z.infer<typeof notificationSchema>
 
 interface OutboxInit {
   readonly clock: Pick<Clock, 'wall'>
   readonly scheduler: Scheduler
   readonly deliver: (channel: Channel, message: Message) => Promise<void>
   readonly wins: (claim: Claim) => Promise<boolean>
-  readonly onOutcome: (letter: Letter, outcome: LetterOutcome, error?: CodedError) => void
+  readonly onOutcome: (message: Notification, outcome: MessageOutcome, error?: CodedError) => void
 }
 
 interface Lane {
   pauseMs: number
   stopPause?: StopTimer | undefined
   sending?: Promise<void> | undefined
-  trouble?: CodedError | undefined
+  problem?: CodedError | undefined
 }
 
 export class Outbox {
-  letters: readonly Letter[]
+  letters: readonly Notification[]
   private readonly init: OutboxInit
   private readonly lanes = new Map<string, Lane>()
   private channels: readonly Channel[] = []
   private isStopped = false
 
-  constructor(init: OutboxInit, saved: readonly Letter[] = []) {
+  constructor(init: OutboxInit, saved: readonly Notification[] = []) {
     this.init = init
     this.letters = saved
   }
 
   /** Why the last attempt has failed, for each channel where it has. */
-  get troubles(): readonly CodedError[] {
-    return [...this.lanes.values()].flatMap(({ trouble }) => trouble ?? [])
+  get problems(): readonly CodedError[] {
+    return [...this.lanes.values()].flatMap(({ problem }) => problem ?? [])
   }
 
-  waitingFor(name: string): readonly Letter[] {
+  waitingFor(name: string): readonly Notification[] {
     return this.letters.filter(({ channel }) => channel === name)
   }
 
@@ -74,16 +74,16 @@ export class Outbox {
   }
 
   /** Resolves when the message has left, or its channel has failed once. */
-  post(letter: Letter): Promise<void> {
-    this.letters = [...this.letters, letter]
+  post(message: Notification): Promise<void> {
+    this.letters = [...this.letters, message]
     if (this.letters.length > LIMITS.noticesWaitingMax) {
-      const queued = ({ channel }: Letter): number => this.waitingFor(channel).length
+      const queued = ({ channel }: Notification): number => this.waitingFor(channel).length
       this.remove(
         this.letters.reduce((one, other) => (queued(other) > queued(one) ? other : one)),
         'dropped',
       )
     }
-    return this.send(letter.channel)
+    return this.send(message.channel)
   }
 
   /** Begins no further attempt. */
@@ -117,32 +117,32 @@ export class Outbox {
     lane.sending = undefined
   }
 
-  /** @returns whether the letter has left the outbox. */
-  private async attempt(letter: Letter, lane: Lane): Promise<boolean> {
+  /** @returns whether the notification has left the outbox. */
+  private async attempt(mail: Notification, lane: Lane): Promise<boolean> {
     const { clock, deliver, wins, onOutcome } = this.init
-    const { message, claim } = letter
-    const channel = this.channels.find(({ name }) => name === letter.channel)
-    const ageMs = clock.wall() - letter.atUnixMs
-    if (channel === undefined || ageMs > LIMITS.noticeAgeMsMax) return this.remove(letter, 'dropped')
-    if (claim !== undefined && !(await wins(claim))) return this.remove(letter, 'elsewhere')
+    const { message, claim } = mail
+    const channel = this.channels.find(({ name }) => name === mail.channel)
+    const ageMs = clock.wall() - mail.atUnixMs
+    if (channel === undefined || ageMs > LIMITS.noticeAgeMsMax) return this.remove(mail, 'dropped')
+    if (claim !== undefined && !(await wins(claim))) return this.remove(mail, 'elsewhere')
     if (this.isStopped) return false
-    letter.claim = undefined
+    mail.claim = undefined
     const age = ageMs < FRESH_MS ? '' : ` That was ${durationText(ageMs)} ago.`
     try {
       await deliver(channel, { ...message, text: message.text + age })
-      lane.trouble = undefined
+      lane.problem = undefined
       lane.pauseMs = 0
-      return this.remove(letter, 'sent')
+      return this.remove(mail, 'sent')
     } catch (thrown) {
-      lane.trouble = toCodedError(thrown)
-      onOutcome(letter, 'failed', lane.trouble)
-      return lane.trouble.code === 'notify.refused' && this.remove(letter, 'dropped')
+      lane.problem = toCodedError(thrown)
+      onOutcome(mail, 'failed', lane.problem)
+      return lane.problem.code === 'notify.refused' && this.remove(mail, 'dropped')
     }
   }
 
-  private remove(letter: Letter, outcome: LetterOutcome): true {
-    this.letters = this.letters.filter((other) => other !== letter)
-    this.init.onOutcome(letter, outcome)
+  private remove(message: Notification, outcome: MessageOutcome): true {
+    this.letters = this.letters.filter((other) => other !== message)
+    this.init.onOutcome(message, outcome)
     return true
   }
 }

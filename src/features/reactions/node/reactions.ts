@@ -15,7 +15,7 @@ import {
   type Audit,
   EndingScheduler,
   type EventLog,
-  type RosterBook,
+  type MemberRegistry,
   type Scheduler,
   type StopTimer,
   sleep,
@@ -27,10 +27,10 @@ import { Deeds } from './deeds.ts'
 import { deliver, type Message } from './deliver.ts'
 import { Judge, type Verdict } from './judge.ts'
 import { Tally } from './memory.ts'
-import { isFault, type News } from './news.ts'
-import { LETTER_OUTCOMES, type Letter, Outbox } from './outbox.ts'
+import { MESSAGE_OUTCOMES, type Notification, Outbox } from './outbox.ts'
 import { Relay, subscriptionsOf } from './relay.ts'
 import { type Channel, NO_RULES, type RuleSet } from './rule.ts'
+import { isFault, type RuleEvent } from './rule-event.ts'
 import { SavedState } from './saved-state.ts'
 
 /** Timers do not follow the wall clock, so a long wait is made of short ones. */
@@ -47,7 +47,7 @@ export interface ReactionsInit {
   readonly events: Pick<EventLog, 'listen' | 'query'>
   readonly audit: Pick<Audit, 'record'>
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
-  readonly book: Pick<RosterBook, 'isAdmin' | 'nodeIdOf' | 'roleOf'>
+  readonly registry: Pick<MemberRegistry, 'isAdmin' | 'nodeIdOf' | 'roleOf'>
   readonly isLaptop: boolean
   readonly members: () => readonly MemberView[]
   readonly refreshRecord: () => void
@@ -61,7 +61,7 @@ export class Reactions {
   set: RuleSet = NO_RULES
   readonly outbox: Outbox
   readonly deeds: Deeds
-  readonly letterTally = new Tally(LETTER_OUTCOMES)
+  readonly messageTally = new Tally(MESSAGE_OUTCOMES)
   private readonly init: ReactionsInit
   private readonly scheduler: EndingScheduler
   private readonly judge: Judge
@@ -109,8 +109,8 @@ export class Reactions {
       saved?.grants,
     )
     const { wins } = this.claims
-    this.outbox = new Outbox({ ...parts, wins, onOutcome: this.noteLetter }, saved?.letters)
-    this.deeds = new Deeds({ ...parts, wins, post: (letter) => this.outbox.post(letter) })
+    this.outbox = new Outbox({ ...parts, wins, onOutcome: this.recordMessage }, saved?.letters)
+    this.deeds = new Deeds({ ...parts, wins, post: (message) => this.outbox.post(message) })
     const relay = new Relay({
       ...parts,
       subscribers: this.subscribers,
@@ -200,20 +200,22 @@ export class Reactions {
 
   /** A rented worker learns no names of other tasks, and cannot keep a message from being sent. */
   private trusted(): readonly MemberView[] {
-    return this.init.members().filter(({ self, peer }) => !self && this.init.book.roleOf(peer) !== 'worker')
+    return this.init
+      .members()
+      .filter(({ self, peer }) => !self && this.init.registry.roleOf(peer) !== 'worker')
   }
 
   private alive(): readonly MemberView[] {
     return this.init.members().filter(({ self, status }) => !self && status === 'alive')
   }
 
-  private readonly hear = (news: News): void => {
+  private readonly hear = (event: RuleEvent): void => {
     if (this.set.rules.length === 0 || !this.isRunning) return
-    const { type } = news
+    const { type } = event
     this.init.noticeSleep()
     if (type === 'node:slept' || type === 'node:started' || (type === 'link:up' && this.alive().length === 0))
       this.claims.cameBack()
-    const verdicts = this.judge.hear(news, this.init.clock.wall())
+    const verdicts = this.judge.hear(event, this.init.clock.wall())
     if (verdicts.length > 0 || isFault(type)) this.carryOut(verdicts)
   }
 
@@ -236,13 +238,13 @@ export class Reactions {
     })
   }
 
-  private readonly noteLetter = (
-    { channel, message }: Letter,
-    outcome: (typeof LETTER_OUTCOMES)[number],
+  private readonly recordMessage = (
+    { channel, message }: Notification,
+    outcome: (typeof MESSAGE_OUTCOMES)[number],
     err?: CodedError,
   ): void => {
     const { audit, logger } = this.init
-    this.letterTally.add(channel, outcome)
+    this.messageTally.add(channel, outcome)
     if (outcome === 'failed') return logger.warn({ why: err?.message }, 'a message was not delivered')
     void this.state.save()
     const change = {

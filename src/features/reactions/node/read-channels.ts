@@ -1,7 +1,7 @@
 /** Reads the tables `[[notify]]`. No error repeats an address, a topic or a token. */
 import { homedir } from 'node:os'
 import { dirname, resolve } from 'node:path'
-import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
 import { choiceKind, Refused, textKind, type ValueKind } from '../../../base/values/index.ts'
 import type { TomlFile } from '../../../node/config/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
@@ -70,7 +70,7 @@ function fromFile(entry: Entry, key: string, kind: ValueKind<string>, folder: st
   } catch (cause) {
     throw entry.invalid(
       fileKey,
-      cause instanceof CodedError ? cause.message : `cannot read ${path}: ${fileTrouble(cause)}`,
+      cause instanceof CodedError ? cause.message : `cannot read ${path}: ${describeFileError(cause)}`,
     )
   }
   if (value instanceof Refused) throw entry.invalid(fileKey, `${path} must contain only ${kind.accepts}`)

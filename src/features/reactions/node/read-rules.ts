@@ -15,9 +15,9 @@ import {
 import type { TomlFile } from '../../../node/config/index.ts'
 import { COMMAND, Entry, NAME } from './entry.ts'
 import { allows } from './judge.ts'
-import { FAULTS, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
 import { readChannels } from './read-channels.ts'
 import { type Act, type Channel, digestOf, type Rule, type RuleSet } from './rule.ts'
+import { FAULTS, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
 
 const KEYS = [
   'name',

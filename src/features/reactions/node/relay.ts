@@ -15,11 +15,11 @@ import {
   unixMs,
 } from '../../../base/index.ts'
 import type { MemberView, NodeRecord } from '../../../membership/index.ts'
-import type { RosterBook, Scheduler } from '../../../node/index.ts'
+import type { MemberRegistry, Scheduler } from '../../../node/index.ts'
 import { EMPTY, json, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ALL } from '../../../node/roles/index.ts'
-import { FAULTS, type News, newsSchema, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
 import type { Rule } from './rule.ts'
+import { FAULTS, RELAYED, type RuleEvent, ruleEventSchema, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
 
 /** A submitter that is there has taken a result after this time. It reports the end itself, because only it knows the task's name. */
 const SUBMITTER_MS = 400
@@ -59,7 +59,7 @@ const FINAL_CAUSES = new Map<string | undefined, Reason | undefined>([
   ['spawn-failed', 'cannot_start'],
 ])
 
-const toldSchema = z.object({ news: newsSchema, ageMs: z.int().min(0).max(LIMITS.eventRelayMsMax) })
+const toldSchema = z.object({ news: ruleEventSchema, ageMs: z.int().min(0).max(LIMITS.eventRelayMsMax) })
 
 const RELAY_EVENT = peerRequest('reactions.event', { roles: ALL, input: json(toldSchema), output: EMPTY })
 
@@ -71,14 +71,14 @@ interface RelayInit {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
-  readonly book: Pick<RosterBook, 'isAdmin' | 'nodeIdOf'>
+  readonly registry: Pick<MemberRegistry, 'isAdmin' | 'nodeIdOf'>
   /** The other machines that have rules. */
   readonly subscribers: () => readonly MemberView[]
   readonly ownSubscriptions: () => Subscriptions
   /** Whether the result of a task still waits here for its submitter. */
   readonly isUnfetched: (taskId: string) => boolean
   readonly isRunning: () => boolean
-  readonly hear: (news: News) => void
+  readonly hear: (event: RuleEvent) => void
 }
 
 /** The relayed events that `rules` need, each with the time that a task must have run. */
@@ -92,11 +92,11 @@ export function subscriptionsOf(rules: readonly Rule[]): Subscriptions {
   return Object.fromEntries(subscriptions)
 }
 
-const isSubscribed = (subscriptions: Subscriptions | undefined, { type, detail }: News): boolean =>
+const isSubscribed = (subscriptions: Subscriptions | undefined, { type, detail }: RuleEvent): boolean =>
   Number(detail['ranMs'] ?? 0) >= (subscriptions?.[type] ?? Number.POSITIVE_INFINITY)
 
 /** The event as messages and other machines get it. */
-export function publicPart({ sequence, atUnixMs, type, node, reason, detail }: News): News {
+export function publicPart({ sequence, atUnixMs, type, node, reason, detail }: RuleEvent): RuleEvent {
   const cut = <Value>(value: Value): Value =>
     typeof value === 'string' ? (value.slice(0, LIMITS.eventTextCharsMax).toWellFormed() as Value) : value
   const kept = Object.entries(detail).flatMap(([name, value]) =>
@@ -110,7 +110,7 @@ export function publicPart({ sequence, atUnixMs, type, node, reason, detail }: N
 export class Relay {
   private readonly init: RelayInit
   /** Events for each machine, in order, so that the end of a fault cannot overtake its beginning. */
-  private readonly queues = new Map<PeerId, { readonly news: News; readonly at: number }[]>()
+  private readonly queues = new Map<PeerId, { readonly news: RuleEvent; readonly at: number }[]>()
 
   constructor(init: RelayInit) {
     this.init = init
@@ -118,33 +118,33 @@ export class Relay {
   }
 
   /** Takes each event that this node records. */
-  pass(event: News): void {
+  pass(event: RuleEvent): void {
     if (event.type === 'task:ended') this.standIn(event)
     else if (RELAYED.includes(event.type)) for (const peer of this.wanting(event)) this.enqueue(peer, event)
   }
 
-  private wanting(news: News): readonly PeerId[] {
+  private wanting(event: RuleEvent): readonly PeerId[] {
     return this.init
       .subscribers()
-      .flatMap(({ peer, record }) => (isSubscribed(record?.rules?.hear, news) ? [peer] : []))
+      .flatMap(({ peer, record }) => (isSubscribed(record?.rules?.hear, event) ? [peer] : []))
   }
 
   /** The worker reports the end of a task whose submitter is away, such as a closed laptop. */
-  private standIn(event: News): void {
+  private standIn(event: RuleEvent): void {
     const { self, scheduler, ownSubscriptions, isUnfetched, hear } = this.init
     if (event.node === self || !FINAL_CAUSES.has(event.reason)) return
     const type = event.detail['runState'] === 'complete' ? 'task:completed' : 'task:failed'
     const detail = { ...event.detail, silentSubmitter: event.node ?? '' }
-    const news = { ...event, type, node: self, detail, reason: FINAL_CAUSES.get(event.reason) }
-    if (!isSubscribed(ownSubscriptions(), news) && this.wanting(news).length === 0) return
+    const ruleEvent = { ...event, type, node: self, detail, reason: FINAL_CAUSES.get(event.reason) }
+    if (!isSubscribed(ownSubscriptions(), ruleEvent) && this.wanting(ruleEvent).length === 0) return
     scheduler.after(SUBMITTER_MS, () => {
       if (!isUnfetched(String(event.detail['taskId']))) return
-      hear(news)
-      this.pass(news)
+      hear(ruleEvent)
+      this.pass(ruleEvent)
     })
   }
 
-  private enqueue(peer: PeerId, event: News): void {
+  private enqueue(peer: PeerId, event: RuleEvent): void {
     const queue = this.queues.get(peer) ?? []
     if (queue.length >= LIMITS.noticesWaitingMax)
       return this.init.logger.debug({ peer }, 'too many events wait for the rules of another machine')
@@ -168,12 +168,12 @@ export class Relay {
     this.queues.delete(peer)
   }
 
-  private receive(from: PeerId, { news, ageMs }: z.infer<typeof toldSchema>): void {
-    const { book, clock, hear, isRunning } = this.init
+  private receive(from: PeerId, { news: event, ageMs }: z.infer<typeof toldSchema>): void {
+    const { registry, clock, hear, isRunning } = this.init
     if (!isRunning()) throw new CodedError('node.stopping')
-    if (!RELAYED.includes(news.type))
+    if (!RELAYED.includes(event.type))
       throw new CodedError('wire.malformed', { what: 'event', reason: 'its type is not relayed' })
-    const isHearsay = !book.isAdmin(from) && news.node !== book.nodeIdOf(from)
-    hear({ ...publicPart(news), atUnixMs: unixMs(clock.wall() - ageMs), isHearsay })
+    const isHearsay = !registry.isAdmin(from) && event.node !== registry.nodeIdOf(from)
+    hear({ ...publicPart(event), atUnixMs: unixMs(clock.wall() - ageMs), isHearsay })
   }
 }

@@ -70,9 +70,9 @@ export class RuleControl {
   async ask(request: ReactionsRequest): Promise<ReactionsView> {
     if (request.does === 'mute') return this.view(await this.mute(request.forMs))
     if (request.does === 'send') await this.send(request.channel, request.text)
-    const notes = request.does === 'reload' ? this.reload() : []
+    const notices = request.does === 'reload' ? this.reload() : []
     return this.view([
-      ...notes,
+      ...notices,
       ...this.warnings(),
       ...this.unknownMachines(),
       ...this.reactions.set.rules.flatMap(unknownReasons),
@@ -97,11 +97,11 @@ export class RuleControl {
       { self: identity.nodeId, isLaptop: this.reactions.isLaptop, others },
       clock.wall(),
     )
-    const matches = verdicts.map(({ rule, news, outcome, atUnixMs }) => ({
+    const matches = verdicts.map(({ rule, news: event, outcome, atUnixMs }) => ({
       atUnixMs,
       rule: rule.name,
       outcome,
-      text: textOf(news),
+      text: textOf(event),
     }))
     return { rules: rules.length, events: past.length, matches }
   }
@@ -127,12 +127,12 @@ export class RuleControl {
         ({ name, untilUnixMs }) =>
           `the rule ${name} has fired too often, and is muted for another ${durationText(untilUnixMs - clock.wall())}; to end this, run \`populi reactions unmute\``,
       ),
-      ...outbox.troubles.map(({ message, hint }) => `${message}; ${hint}`),
+      ...outbox.problems.map(({ message, hint }) => `${message}; ${hint}`),
     ]
   }
 
   view(warnings: readonly string[] = []): ReactionsView {
-    const { set, deeds, outbox, letterTally, mutedUntil, subscribers } = this.reactions
+    const { set, deeds, outbox, messageTally, mutedUntil, subscribers } = this.reactions
     return {
       path: this.atStart.path,
       rules: set.rules.map((rule) => ({
@@ -144,7 +144,7 @@ export class RuleControl {
         name,
         type,
         waiting: outbox.waitingFor(name).length,
-        counts: letterTally.of(name),
+        counts: messageTally.of(name),
       })),
       others: subscribers().map(({ nodeId }) => nodeId),
       paths: Object.keys(this.init.config.paths),
@@ -164,7 +164,7 @@ export class RuleControl {
     }
   }
 
-  /** @returns notes about changed settings, which a running node does not take up. */
+  /** @returns notices about changed settings, which a running node does not take up. */
   private reload(): readonly string[] {
     const { role, config, refreshRecord } = this.init
     const { file, settings } = this.read()
@@ -191,7 +191,7 @@ export class RuleControl {
       )
   }
 
-  /** Another machine with the same rule would notify instead of this one, so all are muted. @returns notes about those that were not reached. */
+  /** Another machine with the same rule would notify instead of this one, so all are muted. @returns notices about those that were not reached. */
   private async mute(forMs: number): Promise<readonly string[]> {
     await this.reactions.mute(forMs)
     const asked = this.reactions.subscribers().map(({ peer, nodeId }) =>

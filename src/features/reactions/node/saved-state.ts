@@ -6,7 +6,7 @@ import { fromJson, type Scheduler, type StopTimer, toJson } from '../../../node/
 import type { MetaStore } from '../../../store/index.ts'
 import { grantsSchema } from './claims.ts'
 import { judgeStateSchema } from './judge.ts'
-import { letterSchema } from './outbox.ts'
+import { notificationSchema } from './outbox.ts'
 
 const KEY = 'reactions'
 /** Changes that can come with every task are written together after this time. */
@@ -14,7 +14,7 @@ const LATER_MS = 2000
 
 const stateSchema = z.object({
   judge: judgeStateSchema,
-  letters: z.array(letterSchema).readonly(),
+  letters: z.array(notificationSchema).readonly(),
   grants: grantsSchema,
 })
 type State = z.infer<typeof stateSchema>

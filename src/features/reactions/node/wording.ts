@@ -1,20 +1,20 @@
 /** Events and rules in words for people. */
 import { EVENT_TYPES, type EventType, REASONS, type Reason } from '../../../base/index.ts'
 import { durationText } from '../../../base/values/index.ts'
-import { type News, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
 import type { Rule } from './rule.ts'
+import { type RuleEvent, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
 
 /** One line that can also be spoken. Error messages are left out, because they may quote a command. */
-export const textOf = (news: News): string => `${sentenceOf(news)}.`.replace(/\p{Cc}+/gu, ' ')
+export const textOf = (event: RuleEvent): string => `${sentenceOf(event)}.`.replace(/\p{Cc}+/gu, ' ')
 
-function sentenceOf(news: News): string {
-  const { type, node = 'The mesh', reason, detail } = news
-  if (TASK_ENDS.includes(type)) return taskSentence(news)
-  if (SCHEDULE_ENDS.includes(type)) return scheduleSentence(news)
+function sentenceOf(event: RuleEvent): string {
+  const { type, node = 'The mesh', reason, detail } = event
+  if (TASK_ENDS.includes(type)) return taskSentence(event)
+  if (SCHEDULE_ENDS.includes(type)) return scheduleSentence(event)
   if (type === 'node:switched_on' || type === 'node:switched_off')
     return `${node} has turned the switch ${detail['name']} ${type === 'node:switched_on' ? 'on' : 'off'}`
   if (type === 'task:ended')
-    return `${taskSentence({ ...news, type: ENDS_AT_WORKER[String(detail['runState'])] ?? 'task:failed', node: undefined })}, here for ${node}`
+    return `${taskSentence({ ...event, type: ENDS_AT_WORKER[String(detail['runState'])] ?? 'task:failed', node: undefined })}, here for ${node}`
   if (type === 'member:dead') return `${node} does not answer any more`
   if (type === 'member:left') return `The node of ${node} was stopped`
   if (type === 'member:alive') return `${node} is back`
@@ -50,7 +50,7 @@ const ENDS_AT_WORKER: Readonly<Record<string, string>> = {
 function scheduleSentence({
   type,
   detail: { schedule, run, state, exitCode, ranMs, worker, times, why, cause },
-}: News): string {
+}: RuleEvent): string {
   if (type === 'task:schedule_missed')
     return `The schedule "${schedule}" has missed ${times === 1 ? 'a run' : `${times} runs`}${why === undefined ? '' : `: ${why}`}`
   const result = state === 'cancelled' || state === 'missed' ? `was ${state}` : `has ${state}`
@@ -58,7 +58,7 @@ function scheduleSentence({
   return `Run ${run} of the schedule "${schedule}" ${result}${where}${exitCode ? ` with exit code ${exitCode}` : because(cause?.toString())}`
 }
 
-function taskSentence({ type, node, reason, detail }: News): string {
+function taskSentence({ type, node, reason, detail }: RuleEvent): string {
   const { name, taskId, ranMs, exitCode, members, incomplete } = detail
   const task = name === undefined ? `Task ${taskId}` : `"${name}"`
   const after = ranMs === undefined ? '' : ` after ${durationText(Number(ranMs))}`

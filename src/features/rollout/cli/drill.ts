@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { CodedError, fileTrouble } from '../../../base/index.ts'
+import { CodedError, describeFileError } from '../../../base/index.ts'
 import { type Cli, EXIT_FAILED, exitCodeOfSignal } from '../../../cli/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { refuseOnMacos } from '../../../os/index.ts'
@@ -26,7 +26,7 @@ export async function drill(cli: Cli): Promise<void> {
   const passed = view.trials.every((trial) => trial.passed)
   if (!passed) cli.exitCode = EXIT_FAILED
   const isKept = await keep(cli, view)
-  await cli.answer({ passed, isKept, ...view }, () => drillText(view, cli.look.paint))
+  await cli.answer({ passed, isKept, ...view }, () => drillText(view, cli.display.paint))
   if (!isKept && !cli.json)
     await cli.say(`The result was not kept, because ${cli.dataDir} is no data directory of yours.\n`)
 }
@@ -91,5 +91,5 @@ async function keep({ dataDir, io }: Cli, view: DrillView): Promise<boolean> {
 const notWritten =
   (path: string) =>
   (cause: unknown): never => {
-    throw new CodedError('store.write_failed', { path, reason: fileTrouble(cause) }, { cause })
+    throw new CodedError('store.write_failed', { path, reason: describeFileError(cause) }, { cause })
   }

@@ -45,11 +45,11 @@ const GATE_COLUMNS: readonly Column<GateView>[] = [
 export function checkText(view: RolloutView, paint: Paint): string {
   const table = `${renderTable(GATE_COLUMNS, view.gates, { paint, width: undefined })}\n${lines(VERDICTS[view.verdict].sentence)}`
   if (!view.gates.some(({ feature }) => feature === 'remote')) return table
-  const notes = lines(
+  const notices = lines(
     '† During a rollout, a no-go at this gate switches remote work off on this machine.',
     'You may go back here with `populi rollout back`, and an admin on all machines with --everywhere.',
   )
-  return table + stageText(view) + notes
+  return table + stageText(view) + notices
 }
 
 export function stageText({ canary, sessions, offBecause }: RolloutView): string {
@@ -122,7 +122,7 @@ export function drillText({ trials }: DrillView, paint: Paint): string {
     title,
     cell: (trial) => trial[field],
   })
-  const look = { paint, width: undefined }
+  const display = { paint, width: undefined }
   const switches = trials.filter(({ whileOn }) => whileOn !== undefined)
   const others = trials.filter(({ whileOn }) => whileOn === undefined)
   const failed = trials
@@ -132,9 +132,9 @@ export function drillText({ trials }: DrillView, paint: Paint): string {
     renderTable(
       [column('SWITCH', 'name'), result, column('WHILE ON', 'whileOn'), column('WHILE OFF', 'seen')],
       switches,
-      look,
+      display,
     ),
-    renderTable([column('TRIAL', 'name'), result, column('SEEN', 'seen')], others, look),
+    renderTable([column('TRIAL', 'name'), result, column('SEEN', 'seen')], others, display),
     failed.length === 0 ? 'The drill has passed.\n' : `The drill has FAILED at ${listed(failed)}.\n`,
   ].join('\n')
 }

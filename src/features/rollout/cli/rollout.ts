@@ -61,7 +61,7 @@ function addCheck(cli: Cli, rollout: Command): void {
       const feature = named === undefined ? undefined : choiceOption('feature', GATED_FEATURES)(named)
       const view = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check', feature })
       if (view.verdict !== 'go') cli.exitCode = new CodedError(`rollout.${view.verdict}`).exitCode
-      await cli.answer(view, () => checkText(view, cli.look.paint))
+      await cli.answer(view, () => checkText(view, cli.display.paint))
     },
   }).argument('[feature]', `${GATED_FEATURES.join(', ')} (default: remote, and the others that are in use)`)
 }
@@ -105,7 +105,7 @@ function addCompare(cli: Cli, rollout: Command): void {
     ...text,
     run: async () => {
       const { stages } = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check' })
-      await cli.answer(stages, () => compareText(stages, cli.look.paint))
+      await cli.answer(stages, () => compareText(stages, cli.display.paint))
     },
   })
   withFeatureArgument(command)

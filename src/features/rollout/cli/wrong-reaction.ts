@@ -57,6 +57,6 @@ async function list(cli: Cli): Promise<void> {
       what: `${who}: ${action} ${subject}`,
     }))
   await cli.answer(newest, () =>
-    newest.length === 0 ? 'No rule has reacted yet.\n' : renderTable(COLUMNS, newest, cli.look),
+    newest.length === 0 ? 'No rule has reacted yet.\n' : renderTable(COLUMNS, newest, cli.display),
   )
 }

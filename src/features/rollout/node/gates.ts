@@ -13,7 +13,7 @@ import {
   type Verdict,
   wrongIds,
 } from '../spec.ts'
-import { cancelsOf, type Figures, offersToOthers, p95, type Tally } from './figures.ts'
+import { cancelsOf, offersToOthers, p95, type Statistics, type Tally } from './statistics.ts'
 
 export const WEEK_MS = 7 * 24 * 3_600_000
 /** A rate of 5 % needs at least 20 samples. */
@@ -35,7 +35,7 @@ export interface Surroundings {
   /** Listeners that are not open, and so cannot be judged. */
   readonly unopened: readonly string[]
   /** The reasons why traces do not reach their collector. */
-  readonly traceTroubles: readonly string[]
+  readonly traceProblems: readonly string[]
   readonly tasksWithArtifacts: number
   /** Names of the rules that have no channel for text. */
   readonly rulesWithoutText: readonly string[]
@@ -45,7 +45,7 @@ export interface Evidence extends Surroundings {
   readonly self: NodeId
   readonly nowUnixMs: number
   /** The statistics of the current stage, or of the last week if there is no rollout. */
-  readonly figures: Figures
+  readonly figures: Statistics
   /** Local tasks of all stages, because hardly any run locally in the last stages. */
   readonly home: Tally
   /** The ended tasks and the events of the last four weeks, as far as they are kept. */
@@ -113,8 +113,8 @@ function cancelTimes(own: readonly number[], drilled: readonly number[] = []): F
   const all = [...own, ...drilled.slice(0, Math.max(0, SAMPLES_MIN - own.length))]
   if (all.length < SAMPLES_MIN) return tooFew(all.length, SAMPLES_MIN, 'cancels')
   const ms = p95(all) ?? 0
-  const drillNote = all.length > own.length ? `, ${all.length - own.length} of them by the drill` : ''
-  return within(ms <= CANCEL_MS_MAX, `${ms} ms over ${all.length} cancels${drillNote}`)
+  const drillNotice = all.length > own.length ? `, ${all.length - own.length} of them by the drill` : ''
+  return within(ms <= CANCEL_MS_MAX, `${ms} ms over ${all.length} cancels${drillNotice}`)
 }
 
 const cancel = (evidence: Evidence): Finding =>
@@ -129,8 +129,8 @@ function failures({ figures: { remote }, home }: Evidence): Finding {
   return within(percent(remote) - percent(home) <= FAILED_POINTS_MAX, seen)
 }
 
-function traces({ traceTroubles, ended, events, self }: Evidence): Finding {
-  if (traceTroubles.length > 0) return ['no_go', traceTroubles.join('; ')]
+function traces({ traceProblems, ended, events, self }: Evidence): Finding {
+  if (traceProblems.length > 0) return ['no_go', traceProblems.join('; ')]
   const taskEvents = events.filter(({ kind }) => kind === 'task')
   const keptSince = taskEvents[0]?.atUnixMs ?? Number.POSITIVE_INFINITY
   const tasks = ended

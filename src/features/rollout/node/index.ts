@@ -51,7 +51,7 @@ async function surroundingsOf(
       ...exposedUrls(hasTokens ? facadeUrls('listening') : [], ownInterfaces()),
     ],
     unopened: unopened.map(({ message }) => message),
-    traceTroubles: use(otelFeature)?.warnings() ?? [],
+    traceProblems: use(otelFeature)?.warnings() ?? [],
     tasksWithArtifacts: (await use(artifactsFeature)?.countTasks()) ?? 0,
     rulesWithoutText: (use(reactionsFeature)?.set.rules ?? [])
       .filter(({ notify }) => notify.length === 0)

@@ -29,9 +29,17 @@ import {
   type StageView,
 } from '../spec.ts'
 import { firstCanary, fromShare, hasSession, hasTask, nextCanary } from './canary.ts'
-import { type Figures, figuresOfEvent, figuresOfTask, joined, NO_FIGURES, p95, sum } from './figures.ts'
 import { type Evidence, judgeGates, type Surroundings, WEEK_MS } from './gates.ts'
 import { type Stage, Stages, type StagesInit } from './stages.ts'
+import {
+  joined,
+  NO_STATISTICS,
+  p95,
+  type Statistics,
+  statisticsOfEvent,
+  statisticsOfTask,
+  sum,
+} from './statistics.ts'
 
 const TASK_ENDS: ReadonlySet<string> = new Set(['task:completed', 'task:failed', 'task:cancelled'])
 /** Rules fire and phones reconnect so rarely that one week has too few samples. */
@@ -110,7 +118,7 @@ export class Rollout {
 
   private enter(canary: Canary | undefined, anyway?: string): Promise<void> {
     const { clock, node } = this.init
-    const stage = canary && { canary, anyway, sinceUnixMs: clock.wall(), figures: NO_FIGURES }
+    const stage = canary && { canary, anyway, sinceUnixMs: clock.wall(), figures: NO_STATISTICS }
     const saved = this.stages.enter(stage, this.soFar())
     node.queue.policyChanged()
     return saved
@@ -118,13 +126,15 @@ export class Rollout {
 
   private observe(event: NodeEvent): void {
     const { node, self, secrets } = this.init
-    const ofEvent = figuresOfEvent(event, secrets)
+    const ofEvent = statisticsOfEvent(event, secrets)
     if (ofEvent !== undefined) this.count(ofEvent)
     if (TASK_ENDS.has(event.type))
-      this.count(figuresOfTask(node.submitter.find(taskId(String(event.detail['taskId']))).task.record, self))
+      this.count(
+        statisticsOfTask(node.submitter.find(taskId(String(event.detail['taskId']))).task.record, self),
+      )
   }
 
-  private count(figures: Figures): void {
+  private count(figures: Statistics): void {
     this.stages.add(figures)
     const why = figures.owner ?? figures.secrets
     // The rollback is deferred, because the module that recorded the event is in the middle of a step.
@@ -149,10 +159,10 @@ export class Rollout {
     const { clock, self, secrets } = this.init
     if (this.stages.canary !== undefined) return this.stages.all
     const figures = [
-      ...this.endedOf(WEEK_MS).map((record) => figuresOfTask(record, self)),
-      ...this.eventsOf(WEEK_MS).flatMap((event) => figuresOfEvent(event, secrets) ?? []),
+      ...this.endedOf(WEEK_MS).map((record) => statisticsOfTask(record, self)),
+      ...this.eventsOf(WEEK_MS).flatMap((event) => statisticsOfEvent(event, secrets) ?? []),
     ]
-    return [{ sinceUnixMs: clock.wall() - WEEK_MS, figures: figures.reduce(joined, NO_FIGURES) }]
+    return [{ sinceUnixMs: clock.wall() - WEEK_MS, figures: figures.reduce(joined, NO_STATISTICS) }]
   }
 
   /** The end of a task becomes an event when it is on disk, so a task counts only from then on. */

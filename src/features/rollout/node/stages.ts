@@ -6,7 +6,7 @@ import { list, number, optional, text } from '../../../node/control/index.ts'
 import { fromJson, type Scheduler, type StopTimer, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 import { type Canary, canarySchema } from '../spec.ts'
-import { type Figures, figuresSchema, joined, NO_FIGURES } from './figures.ts'
+import { joined, NO_STATISTICS, type Statistics, statisticsSchema } from './statistics.ts'
 
 const KEY = 'rollout'
 /** Statistics change with every task, so writes are batched for this long. */
@@ -16,7 +16,7 @@ const stageSchema = z.object({
   canary: optional(canarySchema),
   sinceUnixMs: number,
   anyway: optional(text),
-  figures: figuresSchema,
+  figures: statisticsSchema,
 })
 export type Stage = z.infer<typeof stageSchema>
 
@@ -52,7 +52,7 @@ export class Stages {
         'the saved rollout cannot be read, so no task goes to another machine',
       )
       const canary = { sessions: [], share: 0, channels: [] }
-      return { past: [], present: { canary, sinceUnixMs: this.init.clock.wall(), figures: NO_FIGURES } }
+      return { past: [], present: { canary, sinceUnixMs: this.init.clock.wall(), figures: NO_STATISTICS } }
     }
   }
 
@@ -72,7 +72,7 @@ export class Stages {
     return this.save()
   }
 
-  add(figures: Figures): void {
+  add(figures: Statistics): void {
     const { past, present } = this.state
     if (present === undefined || this.isClosed) return
     this.state = { past, present: { ...present, figures: joined(present.figures, figures) } }

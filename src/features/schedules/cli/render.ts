@@ -15,7 +15,7 @@ import {
 } from '../../../cli/render/index.ts'
 import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../spec.ts'
 
-type Look = Parameters<typeof renderTable>[2]
+type Display = Parameters<typeof renderTable>[2]
 
 /** Such as `Mon 2026-12-21 02:30`, with seconds unless they are zero. */
 function timeText({ settings }: ScheduleView, unixMs: number): string {
@@ -96,12 +96,12 @@ const COLUMNS: readonly Column<ScheduleView>[] = [
   },
 ]
 
-export const renderSchedules = (schedules: readonly ScheduleView[], look: Look): string =>
+export const renderSchedules = (schedules: readonly ScheduleView[], display: Display): string =>
   schedules.length === 0
     ? 'No schedules. `populi schedule add --help` shows how to add one.\n'
-    : renderTable(COLUMNS, schedules, look)
+    : renderTable(COLUMNS, schedules, display)
 
-export function renderSchedule(schedule: ScheduleView, look: Look): string {
+export function renderSchedule(schedule: ScheduleView, display: Display): string {
   const { name, settings, version, author, atUnixMs, machines, runs, olderVersions } = schedule
   const { lateMs, timeoutMs, variables = [], cwd, demand = {} } = settings ?? {}
   const fields = [
@@ -141,11 +141,11 @@ export function renderSchedule(schedule: ScheduleView, look: Look): string {
     { title: 'COMMAND', cell: commandText },
   ]
   // No other command shows the end of a long reason, so the tables are not cut.
-  const whole = { ...look, width: undefined }
+  const whole = { ...display, width: undefined }
   return [
     renderFields(
       fields.filter(([, value]) => value !== undefined),
-      look,
+      display,
     ),
     ...(runs.length === 0 ? [] : [renderTable(runColumns, runs, whole)]),
     ...(olderVersions.length === 0 ? [] : [renderTable(versionColumns, olderVersions, whole)]),

@@ -104,8 +104,8 @@ function addList(cli: Cli, parent: Command, name: string): void {
     ...text,
     run: async () => {
       const view = await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'list' })
-      await cli.answer(view, ({ schedules }) => renderSchedules(schedules, cli.look))
-      await sayObstacles(cli, view)
+      await cli.answer(view, ({ schedules }) => renderSchedules(schedules, cli.display))
+      await sayBlockers(cli, view)
     },
   })
 }
@@ -134,7 +134,7 @@ function addNamed<Options>(
 
 function addRuns(cli: Cli, group: Command): void {
   addNamed(cli, group, ['show', 'show a schedule with its last runs and versions'], (name) =>
-    ask(cli, { does: 'show', name }, (one) => renderSchedule(one, cli.look)),
+    ask(cli, { does: 'show', name }, (one) => renderSchedule(one, cli.display)),
   )
   addNamed<{ follow?: boolean; tail?: LogRequest['tail']; run?: number }>(
     cli,
@@ -216,7 +216,7 @@ async function adopt(cli: Cli, name: string, yes: boolean): Promise<void> {
   const [schedule] = (await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'show', name })).schedules
   const seen = schedule?.isOrphaned === true ? schedule.version : undefined
   if (schedule?.isOrphaned === true) {
-    const text = renderSchedule({ ...schedule, runs: [], olderVersions: [] }, cli.look)
+    const text = renderSchedule({ ...schedule, runs: [], olderVersions: [] }, cli.display)
     if (!cli.json) await cli.say(text)
     if (!yes && !canAsk(cli))
       throw new CodedError('schedule.unread', { name: schedule.name, author: schedule.author })
@@ -239,7 +239,7 @@ async function ask(
   const { noLeaderSinceUnixMs, unheardBy } = view
   await cli.answer({ ...schedule, noLeaderSinceUnixMs, unheardBy }, render)
   await sayUnheard(cli, schedule.name, unheardBy)
-  await sayObstacles(cli, view)
+  await sayBlockers(cli, view)
   return schedule
 }
 
@@ -247,7 +247,7 @@ async function sayUnheard(cli: Cli, name: string, node: string | undefined): Pro
   if (node !== undefined && !cli.json) await cli.say(`populi: ${unheardText(name, node)}\n`)
 }
 
-async function sayObstacles(
+async function sayBlockers(
   cli: Cli,
   { schedules, noLeaderSinceUnixMs: since }: SchedulesView,
 ): Promise<void> {
@@ -256,8 +256,8 @@ async function sayObstacles(
     return cli.say(
       `populi: this machine has reached no leader since ${moment(since)} (${ago(cli.io.now() - since)}), so it shows what it knew then. Without a majority of the voters, only schedules with --on run, if that machine is awake, and their runs are listed later; \`populi status\` names the voters.\n`,
     )
-  for (const { name, obstacle, warning } of schedules) {
-    if (obstacle !== undefined) await cli.say(`populi: ${printable(`${name} cannot run now: ${obstacle}`)}\n`)
+  for (const { name, obstacle: blocker, warning } of schedules) {
+    if (blocker !== undefined) await cli.say(`populi: ${printable(`${name} cannot run now: ${blocker}`)}\n`)
     if (warning !== undefined) await cli.say(`populi: warning: ${printable(`${name}: ${warning}`)}\n`)
   }
 }

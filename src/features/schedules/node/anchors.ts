@@ -6,8 +6,8 @@
 
 import { lastDueRunOf, type Schedule, type ScheduleStep } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, type TaskId, unixMs } from '../../../base/index.ts'
-import { namedMachineOf } from './obstacles.ts'
 import { KEEP_SCHEDULES, type OwnRuns, type OwnSync, SYNC_SCHEDULE } from './own-schedules.ts'
+import { namedMachineOf } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf } from './schedule-text.ts'
 
@@ -32,12 +32,12 @@ export class Anchors {
 
   /** A removed schedule has no row, so each machine gets the list of those that remain. */
   tick(): void {
-    const { node, book } = this.context
+    const { node, registry } = this.context
     const { machine } = node.authority
     if (!machine.features().includes('own_schedules')) return
     for (const name of this.confirmed.keys()) if (!machine.schedule(name)?.anchor) this.confirmed.delete(name)
     const anchored = Map.groupBy(machine.schedules(), ({ anchor }) => anchor)
-    for (const { peer } of book.list()) {
+    for (const { peer } of registry.list()) {
       const names = (anchored.get(peer) ?? []).map(({ name }) => name)
       const list = names.join('\n')
       if (this.told.get(peer) === list || !this.isThere(peer)) continue
@@ -49,7 +49,7 @@ export class Anchors {
 
   /** @returns a step, `wait` while the leader may neither begin nor miss a due time, or `undefined` when it may. */
   async step(row: Schedule, isDue: boolean): Promise<ScheduleStep | 'wait' | undefined> {
-    const { node, book } = this.context
+    const { node, registry } = this.context
     const { name, anchor, isPaused, versions } = row
     const wanted = namedMachineOf(this.context, row)
     if (anchor === undefined) {
@@ -58,7 +58,7 @@ export class Anchors {
       const isEnabled = node.authority.machine.features().includes('own_schedules')
       return isEnabled ? { type: 'schedule.anchor', name, peer: wanted } : undefined
     }
-    if (!book.isAdmitted(anchor)) return { type: 'schedule.anchor', name }
+    if (!registry.isAdmitted(anchor)) return { type: 'schedule.anchor', name }
     const isLeaving = anchor !== wanted
     const state = `${versions[0].number} ${versions[0].atUnixMs} ${isPaused} ${isLeaving}`
     const isThere = this.isThere(anchor)
@@ -104,7 +104,7 @@ export class Anchors {
     const mayHaveGap = unlisted.length < LIMITS.scheduleRunsKeptMax && !row.isPaused
     if (mayHaveGap && !(reading instanceof CodedError)) {
       const dueUnixMs = reading.timetable.newest(done, run.dueUnixMs - 1)
-      const why = `neither a leader nor ${this.context.book.nameOf(peer)} could begin it`
+      const why = `neither a leader nor ${this.context.registry.nameOf(peer)} could begin it`
       const times = dueUnixMs && reading.timetable.count(done, dueUnixMs)
       if (dueUnixMs && times)
         return { type: 'schedule.miss', name, version: versions[0].number, dueUnixMs, times, why }

@@ -46,7 +46,7 @@ export function dueAcrossVersions(
 interface Situation {
   readonly now: UnixMs
   /** The reason why the schedule has not run, if this leader has seen it. */
-  readonly obstacle: string | undefined
+  readonly blocker: string | undefined
   /** Whether another schedule is catching up. */
   readonly isHeldUp: () => boolean
   readonly findPlace: () => RunPlace | undefined
@@ -57,7 +57,7 @@ export function stepWhenDue(
   { settings, timetable }: Reading,
   situation: Situation,
 ): ScheduleStep | undefined {
-  const { now, obstacle = 'the mesh had no leader that could begin it' } = situation
+  const { now, blocker = 'the mesh had no leader that could begin it' } = situation
   const { name, doneUntilUnixMs: done, takenOverUnixMs = 0 } = row
   const version = row.versions[0].number
   const miss = (dueUnixMs: UnixMs, why: string): ScheduleStep => {
@@ -69,9 +69,9 @@ export function stepWhenDue(
   if (dueUnixMs <= takenOverUnixMs)
     return miss(dueUnixMs, 'it was due before a takeover, so the former leader may have run it')
   const leftMs = lastChanceOf(dueUnixMs, settings) - now
-  if (leftMs < 0) return miss(dueUnixMs, obstacle)
+  if (leftMs < 0) return miss(dueUnixMs, blocker)
   const older = timetable.newest(done, dueUnixMs - 1)
-  if (older !== undefined) return miss(older, obstacle)
+  if (older !== undefined) return miss(older, blocker)
   if (now - dueUnixMs > PUNCTUAL_MS && leftMs > STAGGER_MS && situation.isHeldUp()) return undefined
   const place = situation.findPlace()
   if (place === undefined) return undefined

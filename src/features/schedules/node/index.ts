@@ -25,7 +25,7 @@ export function create(
 ): Parts<typeof SCHEDULE_CALLS> & { readonly service: ScheduleRequests } {
   const {
     identity,
-    book,
+    registry,
     clock,
     taskIds = unpredictableTaskIds,
     orderKeys: keys = orderKeysOf(identity.key, 'schedule'),
@@ -49,7 +49,7 @@ export function create(
     requests.observe()
   }
   const known = (): readonly ScheduleView[] =>
-    book.roleOf(identity.peerId) === 'admin' ? requests.known() : []
+    registry.roleOf(identity.peerId) === 'admin' ? requests.known() : []
   return {
     handlers: {
       schedules: (request) => requests.ask(request),

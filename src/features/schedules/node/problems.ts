@@ -8,13 +8,13 @@ import type { ScheduleView } from '../spec.ts'
 /** A machine that restarts or a leader that changes delays a run by less. */
 const OVERDUE_MS = 10 * 60_000
 
-function troubleOf(schedule: ScheduleView, now: number): CodedError | undefined {
-  const { name, author, paused, machines, obstacle, dueSinceUnixMs = now, runs } = schedule
+function describeProblem(schedule: ScheduleView, now: number): CodedError | undefined {
+  const { name, author, paused, machines, obstacle: blocker, dueSinceUnixMs = now, runs } = schedule
   if (paused) return undefined
   if (schedule.isOrphaned === true) return new CodedError('problem.schedule_orphaned', { name, author })
   const isOverdue = now - dueSinceUnixMs > OVERDUE_MS && runs[0]?.state !== 'running'
-  if (obstacle !== undefined && (machines.length === 0 || isOverdue))
-    return new CodedError('problem.schedule_stuck', { name, why: obstacle })
+  if (blocker !== undefined && (machines.length === 0 || isOverdue))
+    return new CodedError('problem.schedule_stuck', { name, why: blocker })
   const ended = runs.filter(({ state }) => state === 'completed' || state === 'failed' || state === 'missed')
   const bad = ended.slice(
     0,
@@ -33,7 +33,7 @@ function troubleOf(schedule: ScheduleView, now: number): CodedError | undefined 
 
 export function problemsOf(schedules: readonly ScheduleView[], now: number): readonly BannerView[] {
   return schedules.flatMap((schedule) => {
-    const error = troubleOf(schedule, now)
+    const error = describeProblem(schedule, now)
     return error === undefined ? [] : { ...problemOf(error), schedule: schedule.name }
   })
 }

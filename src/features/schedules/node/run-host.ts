@@ -64,7 +64,7 @@ export class RunHost {
     context.node.rpc.handle(HOST_RUN, (question) => this.answer(question))
     context.node.rpc.handle(MISSING_SECRETS, ({ names }) => ({ names: missingHere(context, names) }))
     // An expulsion counts without a leader.
-    context.book.onGone((gone) => this.cancelRunsOf((author) => gone.includes(author)))
+    context.registry.onGone((gone) => this.cancelRunsOf((author) => gone.includes(author)))
   }
 
   endRunsOfOthers(): void {
@@ -80,9 +80,9 @@ export class RunHost {
 
   /** Promise P7. It is checked before every attempt, also after a restart. */
   runsFor(author: PeerId): boolean {
-    const { self, config, book } = this.context
+    const { self, config, registry } = this.context
     if (config.runsNoCommands) return false
-    return author === self || (config.remote.lends && book.isAdmitted(author))
+    return author === self || (config.remote.lends && registry.isAdmitted(author))
   }
 
   /** Whether a run of the schedule has not ended here. */
@@ -118,7 +118,7 @@ export class RunHost {
   submit(question: Omit<RunQuestion, 'cancels'>, isOwn: boolean): Submission {
     const { name, text, dueUnixMs, taskId: id, version = 1 } = question
     const { node, self, keys } = this.context
-    const on = this.context.book.nameOf(self)
+    const on = this.context.registry.nameOf(self)
     // Without the signature, another admin could pass its own command off as one of this machine.
     if (!this.runsFor(text.author) || !isGenuine(keys, name, text))
       throw new CodedError('schedule.not_lent', { node: on })

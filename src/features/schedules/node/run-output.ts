@@ -101,7 +101,7 @@ export class RunOutput {
   }
 
   private explained(error: CodedError, name: string, run: number, { peer }: RunPlace): CodedError {
-    const node = this.context.book.nameOf(peer)
+    const node = this.context.registry.nameOf(peer)
     if (error.code === 'task.unknown')
       return new CodedError('schedule.lacks', { name, what: `output of run ${run} on ${node} any more` })
     const isAway = error.code.startsWith('net.') || error.code === 'operation.timeout'

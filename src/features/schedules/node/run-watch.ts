@@ -14,8 +14,8 @@ import {
 } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, type TaskId } from '../../../base/index.ts'
 import { lastChanceOf, shortWhy } from './due-times.ts'
-import { authorGone, placeFor, prospectsOf } from './obstacles.ts'
 import { HOST_RUN, type RunAnswer, type RunQuestion } from './run-host.ts'
+import { authorGone, placeFor, prospectsOf } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf } from './schedule-text.ts'
 
@@ -84,11 +84,11 @@ export class RunWatch {
       this.silentSince = undefined
       return { type: 'schedule.move', name, run: run.number, leases: run.leases, place }
     }
-    const { machines, obstacle } = prospectsOf(this.context, wish)
-    return machines.length > 0 ? undefined : failed(name, run, `no machine can finish it (${obstacle})`)
+    const { machines, obstacle: blocker } = prospectsOf(this.context, wish)
+    return machines.length > 0 ? undefined : failed(name, run, `no machine can finish it (${blocker})`)
   }
 
-  /** Notes that the run has failed at `place`. A silent machine never gets a second task, because it may have finished the first. */
+  /** Records that the run has failed at `place`. A silent machine never gets a second task, because it may have finished the first. */
   private avoided(place: RunPlace | undefined): readonly PeerId[] {
     if (place === undefined) return []
     const now = this.context.scheduler.now()
@@ -119,7 +119,7 @@ export class RunWatch {
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown
       this.silentSince ??= scheduler.now()
-      return { type: 'silent', why: `${this.context.book.nameOf(peer)} was lost` }
+      return { type: 'silent', why: `${this.context.registry.nameOf(peer)} was lost` }
     }
   }
 }

@@ -1,6 +1,13 @@
 import type { Clock, Logger, PeerId } from '../../../base/index.ts'
 import type { NodeConfig } from '../../../node/config/index.ts'
-import type { EventSink, MeshNode, OrderKeys, RosterBook, Scheduler, TaskIds } from '../../../node/index.ts'
+import type {
+  EventSink,
+  MemberRegistry,
+  MeshNode,
+  OrderKeys,
+  Scheduler,
+  TaskIds,
+} from '../../../node/index.ts'
 import type { TaskOption } from '../../../node/task-options/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 
@@ -9,7 +16,7 @@ export interface ScheduleContext {
   readonly self: PeerId
   readonly keys: OrderKeys
   readonly config: NodeConfig
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly meta: MetaStore
   readonly clock: Clock
   readonly scheduler: Scheduler

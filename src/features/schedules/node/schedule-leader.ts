@@ -14,7 +14,7 @@ import { CodedError, type PeerId, toCodedError, type UnixMs } from '../../../bas
 import type { StopTimer } from '../../../node/index.ts'
 import { Anchors } from './anchors.ts'
 import { holdsOthersUp, stepWhenDue } from './due-times.ts'
-import { authorGone, hasWrongClock, placeFor, prospectsOf, wakeFor } from './obstacles.ts'
+import { authorGone, hasWrongClock, placeFor, prospectsOf, wakeFor } from './run-placement.ts'
 import { RunWatch } from './run-watch.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { type Reading, readingOf } from './schedule-text.ts'
@@ -28,7 +28,7 @@ interface Tracked {
   state: 'idle' | 'busy' | 'again'
   next?: { readonly of: Schedule; readonly dueUnixMs: number }
   stopTimer?: StopTimer
-  obstacle?: string | undefined
+  blocker?: string | undefined
   watch?: RunWatch | undefined
   /** The run that is open or was just proposed. */
   run?: Parameters<typeof holdsOthersUp>[0] | undefined
@@ -114,12 +114,12 @@ export class ScheduleLeader {
     // During the wait, a run may still execute under a lease that this log lacks.
     if (row === undefined || machine.takeoverWait !== undefined) return undefined
     const anchorStep = await this.anchors.step(row, this.isWaiting(row, tracked))
-    if (anchorStep === 'wait') tracked.obstacle = 'its machine had not reported its own runs'
+    if (anchorStep === 'wait') tracked.blocker = 'its machine had not reported its own runs'
     if (anchorStep !== undefined) return anchorStep === 'wait' ? undefined : anchorStep
     if (machine.schedule(name) !== row) return undefined
     if (row.open === undefined) return this.stepWhileIdle(row, tracked)
     if (tracked.watch?.number !== row.open.number) tracked.watch = new RunWatch(this.context, row.open.number)
-    tracked.obstacle = `run ${row.open.number} had not ended`
+    tracked.blocker = `run ${row.open.number} had not ended`
     return await tracked.watch.step(row, row.open)
   }
 
@@ -132,7 +132,7 @@ export class ScheduleLeader {
     if (!this.isDue(row, reading, tracked, now) || this.isUnfit(self)) return undefined
     const step = stepWhenDue(row, reading, {
       now,
-      obstacle: tracked.obstacle,
+      blocker: tracked.blocker,
       isHeldUp: () => [...this.byName.values()].some(({ run }) => run && holdsOthersUp(run, now)),
       findPlace: () => this.findPlace(row, reading, tracked),
     })
@@ -153,7 +153,7 @@ export class ScheduleLeader {
     const leftMs = tracked.next.dueUnixMs - now
     tracked.stopTimer?.()
     if (leftMs <= 0) return true
-    tracked.obstacle = undefined
+    tracked.blocker = undefined
     if (leftMs <= TIMER_AHEAD_MS)
       tracked.stopTimer = this.context.scheduler.after(leftMs, () => this.check(row.name))
     return false
@@ -168,7 +168,7 @@ export class ScheduleLeader {
     const gone = authorGone(this.context, name, version)
     const place = gone === undefined ? placeFor(this.context, wish) : undefined
     if (place === undefined && gone === undefined) wakeFor(this.context, wish)
-    if (place === undefined) tracked.obstacle = gone?.message ?? prospectsOf(this.context, wish).obstacle
+    if (place === undefined) tracked.blocker = gone?.message ?? prospectsOf(this.context, wish).obstacle
     return place
   }
 
@@ -197,7 +197,7 @@ export class ScheduleLeader {
           exitCode,
           ranMs,
           cause,
-          worker: place && this.context.book.nameOf(place.peer),
+          worker: place && this.context.registry.nameOf(place.peer),
         },
       })
     }

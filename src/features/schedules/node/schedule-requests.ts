@@ -13,8 +13,8 @@ import {
 import { type GivenSchedule, SCHEDULE_NAME, type ScheduleRequest, type SchedulesView } from '../spec.ts'
 import { CRON, NEW_CRON, NEW_ZONE, ZONE } from '../timetable.ts'
 import { dueAcrossVersions } from './due-times.ts'
-import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import type { OwnSchedules } from './own-schedules.ts'
+import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { checkSecrets } from './schedule-secrets.ts'
 import { readingOf, type Settings, settingsOf, signSettings } from './schedule-text.ts'
@@ -95,11 +95,11 @@ export class ScheduleRequests {
   }
 
   private async silentAnchorOf(row: Schedule): Promise<string | undefined> {
-    const { self, book, node } = this.context
+    const { self, registry, node } = this.context
     const { anchor } = row
-    if (anchor === undefined || anchor === self || !book.isAdmitted(anchor)) return undefined
+    if (anchor === undefined || anchor === self || !registry.isAdmitted(anchor)) return undefined
     const isThere = absentAnchorOf(this.context, row) === undefined && (await node.binder.answers(anchor))
-    return isThere ? undefined : book.nameOf(anchor)
+    return isThere ? undefined : registry.nameOf(anchor)
   }
 
   /** @returns whether the open run is a task of this machine that needs no leader. */
@@ -208,7 +208,7 @@ export class ScheduleRequests {
       ...settings,
       cron: cron === stored?.cron ? cron : valueFrom(NEW_CRON, '--cron', cron),
       zone: zone === stored?.zone ? zone : valueFrom(NEW_ZONE, '--zone', zone),
-      on: settings.on === undefined ? undefined : this.context.book.find(settings.on).nodeId,
+      on: settings.on === undefined ? undefined : this.context.registry.find(settings.on).nodeId,
     }
     return { row, name, settings: read }
   }
@@ -262,10 +262,10 @@ export class ScheduleRequests {
 
   /** Any admin can become the leader, and an older one would run the schedule without these options. */
   private refuseUnknownOptions(given: GivenSchedule): void {
-    const { node, book, taskOptions = allTaskOptions([]) } = this.context
+    const { node, registry, taskOptions = allTaskOptions([]) } = this.context
     const admins = node.membership
       .members()
-      .flatMap(({ peer }) => (book.isAdmin(peer) && !node.orders.standing(peer).isRetired ? peer : []))
+      .flatMap(({ peer }) => (registry.isAdmin(peer) && !node.orders.adminState(peer).isRetired ? peer : []))
     for (const option of findUsedOptions(taskOptions, given)) {
       const feature = requiredFeature(option)
       if (feature !== undefined) node.features.refuseIfLacked(feature, admins, `--${optionName(option)}`)
@@ -284,6 +284,6 @@ export class ScheduleRequests {
     const { on } = settings
     if (on !== undefined && !this.context.node.queue.members().some(({ nodeId }) => nodeId === on))
       throw new CodedError('schedule.machine_gone', { name, node: on })
-    throw new CodedError('schedule.no_machine', { name, author: this.context.book.nameOf(self), why })
+    throw new CodedError('schedule.no_machine', { name, author: this.context.registry.nameOf(self), why })
   }
 }

@@ -33,11 +33,11 @@ export async function checkSecrets(
   context: ScheduleContext,
   { secrets = {}, on }: GivenSchedule,
 ): Promise<void> {
-  const { book, node, self, logger } = context
+  const { registry, node, self, logger } = context
   const names = Object.keys(secrets)
   if (names[0] === undefined) return
   if (on === undefined) throw new CodedError('secret.schedule_needs_machine', { name: names[0] })
-  const { peer, nodeId } = book.find(on)
+  const { peer, nodeId } = registry.find(on)
   const unanswered = (thrown: unknown): { names: string[] } => {
     logger.debug({ err: toCodedError(thrown) }, 'a machine could not be asked for its secrets')
     return { names: [] }

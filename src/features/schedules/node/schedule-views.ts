@@ -20,7 +20,13 @@ import type {
   ScheduleView,
 } from '../spec.ts'
 import { asInCrontab, cronWarning, NEW_ZONE } from '../timetable.ts'
-import { absentAnchorOf, authorGone, namedMachineOf, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
+import {
+  absentAnchorOf,
+  authorGone,
+  namedMachineOf,
+  prospectsOf,
+  wrongClockOfLeader,
+} from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { type Reading, readingOf, type Settings, settingsOf } from './schedule-text.ts'
 
@@ -82,7 +88,7 @@ function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
   if (reading instanceof CodedError)
     return { ...never, machines: [], obstacle: `${reading.message}; ${reading.hint}` }
   const { settings, timetable } = reading
-  const { machines, obstacle } = prospectsOf(context, {
+  const { machines, obstacle: blocker } = prospectsOf(context, {
     name: row.name,
     settings,
     author: version.text.author,
@@ -97,7 +103,7 @@ function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
     nextUnixMs: timeOf(oldest > now ? oldest : timetable.next(now)),
     dueSinceUnixMs: oldest > now ? undefined : timeOf(oldest),
     machines,
-    obstacle: obstacleAtLeader(context) ?? formerMachine(context, row) ?? (isRunning ? undefined : obstacle),
+    obstacle: blockerAtLeader(context) ?? formerMachine(context, row) ?? (isRunning ? undefined : blocker),
   }
 }
 
@@ -110,7 +116,7 @@ function formerMachine(context: ScheduleContext, row: Schedule): string | undefi
   )
 }
 
-function obstacleAtLeader(context: ScheduleContext): string | undefined {
+function blockerAtLeader(context: ScheduleContext): string | undefined {
   const { machine } = context.node.authority
   if (machine.takeoverWait !== undefined) return 'the leader waits for the leases from before its takeover'
   const wrong = wrongClockOfLeader(context)
@@ -121,7 +127,7 @@ function versionView(
   context: ScheduleContext,
   { number, atUnixMs, text }: ScheduleVersion,
 ): ScheduleVersionView {
-  const about = { version: number, author: context.book.nameOf(text.author), atUnixMs }
+  const about = { version: number, author: context.registry.nameOf(text.author), atUnixMs }
   const reading = readingOf(text)
   return { ...about, settings: reading instanceof CodedError ? undefined : settingsView(reading.settings) }
 }
@@ -149,7 +155,7 @@ function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boo
     run: number,
     state: state ?? (isBound || isLeased(context, run) ? 'running' : 'waiting'),
     ...{ version, dueUnixMs, times: ended?.times, beganUnixMs, tookMs },
-    ...{ node: place && context.book.nameOf(place.peer), taskId: place?.taskId, attempts: leases },
+    ...{ node: place && context.registry.nameOf(place.peer), taskId: place?.taskId, attempts: leases },
     ...{ exitCode, signal, reason, errorCode, error: why },
   }
 }

@@ -65,7 +65,7 @@ function renderSecrets(cli: Cli, secrets: readonly StoredSecretView[]): string {
       { title: 'SET', cell: ({ setUnixMs }) => ago(cli.io.now() - setUnixMs) },
     ],
     secrets,
-    cli.look,
+    cli.display,
   )
 }
 

@@ -9,7 +9,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { type FileHandle, open, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { CodedError, fileTrouble } from '../../../base/index.ts'
+import { CodedError, describeFileError } from '../../../base/index.ts'
 import { createPrivateFile, ensurePrivateFolder, syncFolder } from '../../../node/identity/index.ts'
 
 const CIPHER = 'aes-256-gcm'
@@ -35,7 +35,11 @@ export class SealedFiles {
   async names(): Promise<readonly string[]> {
     const all = await readdir(this.folder).catch((cause: unknown) => {
       if (isAbsent(cause)) return []
-      throw new CodedError('store.unreadable', { path: this.folder, reason: fileTrouble(cause) }, { cause })
+      throw new CodedError(
+        'store.unreadable',
+        { path: this.folder, reason: describeFileError(cause) },
+        { cause },
+      )
     })
     for (const draft of all.filter((name) => name.includes(DRAFT))) await this.destroy(draft)
     return all.filter((name) => !name.includes(DRAFT))
@@ -46,7 +50,7 @@ export class SealedFiles {
     const path = join(this.folder, name)
     const unreadable = (reason: string): CodedError => new CodedError('store.unreadable', { path, reason })
     const bytes = await readFile(path).catch((cause: unknown) =>
-      Promise.reject(unreadable(fileTrouble(cause))),
+      Promise.reject(unreadable(describeFileError(cause))),
     )
     try {
       const decipher = createDecipheriv(CIPHER, this.keyOf(name, bytes.subarray(0, SALT_BYTES)), NONCE, {
@@ -95,7 +99,7 @@ export class SealedFiles {
         await old?.sync()
       } catch (cause) {
         if (cause instanceof CodedError) throw cause
-        throw new CodedError('store.write_failed', { path, reason: fileTrouble(cause) }, { cause })
+        throw new CodedError('store.write_failed', { path, reason: describeFileError(cause) }, { cause })
       } finally {
         await old?.close()
       }

@@ -1,5 +1,5 @@
 import type { Clock, Logger, PeerId } from '../../../base/index.ts'
-import type { EventLog, MeshNode, RosterBook, Scheduler } from '../../../node/index.ts'
+import type { EventLog, MemberRegistry, MeshNode, Scheduler } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 import type { System } from './system.ts'
 
@@ -7,7 +7,7 @@ import type { System } from './system.ts'
 export interface WakeContext {
   readonly self: PeerId
   readonly node: MeshNode
-  readonly book: RosterBook
+  readonly registry: MemberRegistry
   readonly meta: MetaStore
   readonly clock: Clock
   readonly scheduler: Scheduler

@@ -10,7 +10,7 @@ import { CONFIRM_AWAKE } from './messages.ts'
 
 export class IdleSleep {
   /** Why the last poll could not decide or suspend. */
-  trouble: string | undefined
+  problem: string | undefined
   private readonly context: WakeContext
   private readonly idleMs: () => number
   private readonly timer = new IdleTimer()
@@ -61,7 +61,7 @@ export class IdleSleep {
 
   private pollLater(): void {
     this.isPolling = this.timer.isWokenByMesh
-    if (!this.isPolling) this.trouble = undefined
+    if (!this.isPolling) this.problem = undefined
     else
       this.stopTimer = this.context.scheduler.after(LIMITS.idlePollMsMax, () => {
         void this.poll()
@@ -71,23 +71,23 @@ export class IdleSleep {
   }
 
   private async poll(): Promise<void> {
-    const { clock, system, events, book, self, node } = this.context
-    if (this.idleMs() === 0) this.trouble = undefined
+    const { clock, system, events, registry, self, node } = this.context
+    if (this.idleMs() === 0) this.problem = undefined
     if (this.idleMs() === 0 || this.hasWork() || (await system.isAnyoneLoggedIn())) return this.countUse(0)
     // A resume that was not noticed yet must not be taken for idle time.
     node.absences.recentMs()
     const ms = this.idleMs()
     if (!this.timer.isDue(clock.now(), ms)) return
-    events.record({ kind: 'node', type: 'node:suspending', node: book.nameOf(self), detail: { ms } })
+    events.record({ kind: 'node', type: 'node:suspending', node: registry.nameOf(self), detail: { ms } })
     await system.suspend()
     this.timer.suspended()
   }
 
   /** The machine stays awake, and the next try comes after another idle time. */
   private failed(reason: string): void {
-    if (reason !== this.trouble)
+    if (reason !== this.problem)
       this.context.logger.warn({ reason }, 'this machine cannot suspend when it is idle')
-    this.trouble = reason
+    this.problem = reason
     this.countUse(0)
   }
 

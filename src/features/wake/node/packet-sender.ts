@@ -1,32 +1,32 @@
 /** Gets a magic packet into the network of a machine: from this node, and from another one that is there. */
 
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
-import { knowsFeature, type MemberView, obstacleOf } from '../../../membership/index.ts'
+import { blockerOf, knowsFeature, type MemberView } from '../../../membership/index.ts'
 import { broadcastsFor, contains } from '../core/magic-packet.ts'
 import type { WakeContext } from './context.ts'
 import { SEND_PACKET } from './messages.ts'
 import type { OwnCards } from './own-cards.ts'
-import type { WakeableBook } from './wakeable-book.ts'
+import type { WakeableTable } from './wakeable-table.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
 
 export class PacketSender {
   private readonly context: WakeContext
-  private readonly wakeable: WakeableBook
+  private readonly wakeable: WakeableTable
   private readonly cards: OwnCards
   /** At most one for each entry of the roster. */
   private readonly sentAt = new Map<PeerId, number>()
 
-  constructor(context: WakeContext, wakeable: WakeableBook, cards: OwnCards) {
-    const { node, book } = context
+  constructor(context: WakeContext, wakeable: WakeableTable, cards: OwnCards) {
+    const { node, registry } = context
     this.context = context
     this.wakeable = wakeable
     this.cards = cards
     node.rpc.handle(SEND_PACKET, async ({ node: name }, from) => {
-      const how = obstacleOf(node.orders.standing(from))
+      const how = blockerOf(node.orders.adminState(from))
       if (how !== undefined && how !== 'maintenance')
-        throw new CodedError('wake.barred', { node: book.nameOf(from), how })
-      const peer = book.peerOf(name)
+        throw new CodedError('wake.barred', { node: registry.nameOf(from), how })
+      const peer = registry.peerOf(name)
       return { isSent: peer !== undefined && (await this.sendHere(peer)) }
     })
   }
@@ -40,12 +40,12 @@ export class PacketSender {
     peer: PeerId,
     round: number,
   ): Promise<{ by: readonly NodeId[]; error?: CodedError | undefined }> {
-    const { node, book, self } = this.context
-    const by = (await this.sendHere(peer)) ? [book.nameOf(self)] : []
+    const { node, registry, self } = this.context
+    const by = (await this.sendHere(peer)) ? [registry.nameOf(self)] : []
     let error: CodedError | undefined
     for (const helper of this.helpersFor(peer, round)) {
       try {
-        const asked = { node: book.nameOf(peer) }
+        const asked = { node: registry.nameOf(peer) }
         const { isSent } = await node.rpc.request(helper.peer, SEND_PACKET, asked, REQUEST_TIMEOUT_MS)
         if (isSent) return { by: [...by, helper.nodeId] }
       } catch (thrown) {
@@ -86,14 +86,14 @@ export class PacketSender {
   }
 
   private async sendHere(peer: PeerId): Promise<boolean> {
-    const { clock, system, logger, book } = this.context
+    const { clock, system, logger, registry } = this.context
     const broadcasts = broadcastsFor(this.wakeable.cardsOf(peer), this.ownCidrs)
     if (broadcasts.length === 0) return false
     if (clock.now() - (this.sentAt.get(peer) ?? Number.NEGATIVE_INFINITY) < LIMITS.wakePacketGapMsMin)
       return true
     this.sentAt.set(peer, clock.now())
     const results = await Promise.allSettled(broadcasts.map((one) => system.broadcast(one)))
-    const member = book.nameOf(peer)
+    const member = registry.nameOf(peer)
     const failures = results.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []))
     if (failures.length < results.length) {
       logger.info({ member, to: broadcasts.map(({ to }) => to) }, 'the magic packet was sent')

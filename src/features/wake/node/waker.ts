@@ -10,7 +10,7 @@ import type { WakeNotice } from '../spec.ts'
 import type { WakeContext } from './context.ts'
 import { CONFIRM_AWAKE } from './messages.ts'
 import type { PacketSender } from './packet-sender.ts'
-import type { WakeableBook } from './wakeable-book.ts'
+import type { WakeableTable } from './wakeable-table.ts'
 
 /** UDP may lose a packet, and a machine that is still shutting down ignores it. */
 const PACKETS_AT_MS = [0, 5000, 20_000, 60_000]
@@ -35,7 +35,7 @@ interface Failure {
 
 export class Waker {
   private readonly context: WakeContext
-  private readonly wakeable: WakeableBook
+  private readonly wakeable: WakeableTable
   private readonly sender: PacketSender
   private readonly timers: EndingScheduler
   private readonly startedAt: number
@@ -43,7 +43,7 @@ export class Waker {
   private readonly attempts = new Map<PeerId, Attempt>()
   private readonly failures = new Map<PeerId, Failure>()
 
-  constructor(context: WakeContext, wakeable: WakeableBook, sender: PacketSender) {
+  constructor(context: WakeContext, wakeable: WakeableTable, sender: PacketSender) {
     this.context = context
     this.wakeable = wakeable
     this.sender = sender
@@ -60,20 +60,20 @@ export class Waker {
   of(peer: PeerId): { readonly sleep: Sleep; readonly record: NodeRecord } | undefined {
     const record = this.wakeable.recordOf(peer)
     if (record === undefined || this.seemsAwake(peer)) return undefined
-    const { node, book, clock } = this.context
+    const { node, registry, clock } = this.context
     const attempt = this.attempts.get(peer)
     const status = node.membership.member(peer)?.status
     if (attempt === undefined && (status === 'alive' || status === 'suspect')) return undefined
-    const asleep = `${book.nameOf(peer)} is asleep`
+    const asleep = `${registry.nameOf(peer)} is asleep`
     if (attempt !== undefined) {
       const { sentAt } = attempt
-      const note =
+      const notice =
         sentAt === undefined ? asleep : `${asleep}; woken ${durationText(clock.now() - sentAt)} ago`
-      return { record, sleep: { state: 'waking', note } }
+      return { record, sleep: { state: 'waking', notice } }
     }
     const error = this.lastingError(peer)
-    if (error === undefined) return { record, sleep: { state: 'asleep', note: asleep } }
-    return { record, sleep: { state: 'not_woken', note: `${error.message}; ${error.hint}` } }
+    if (error === undefined) return { record, sleep: { state: 'asleep', notice: asleep } }
+    return { record, sleep: { state: 'not_woken', notice: `${error.message}; ${error.hint}` } }
   }
 
   want(peer: PeerId): void {
@@ -83,8 +83,8 @@ export class Waker {
 
   /** The attempt goes on when its caller leaves. @throws CodedError `task.no_such_node`, `wake.*` */
   async wake(typed: string, report: (notice: WakeNotice) => Promise<void>): Promise<void> {
-    const { book, clock, self } = this.context
-    const { peer, nodeId: node } = book.find(typed)
+    const { registry, clock, self } = this.context
+    const { peer, nodeId: node } = registry.find(typed)
     if (peer === self) return report({ type: 'awake', node })
     const attempt = this.attemptFor(peer)
     await Promise.race([attempt.sent.promise, attempt.ended.promise])
@@ -96,10 +96,10 @@ export class Waker {
   }
 
   /** One sentence for each machine that may be woken, and has lately failed to wake. */
-  troubles(): readonly string[] {
+  problems(): readonly string[] {
     return [...this.failures.keys()].flatMap((peer) => {
-      const { state, note = '' } = this.of(peer)?.sleep ?? {}
-      return state === 'not_woken' ? [note] : []
+      const { state, notice = '' } = this.of(peer)?.sleep ?? {}
+      return state === 'not_woken' ? [notice] : []
     })
   }
 
@@ -139,7 +139,7 @@ export class Waker {
 
   /** Counts its polls instead of reading the clock, so that a suspend of this machine does not use up the time. */
   private async run(peer: PeerId, attempt: Attempt): Promise<void> {
-    const node = this.context.book.nameOf(peer)
+    const node = this.context.registry.nameOf(peer)
     let round = 0
     for (let waitedMs = 0; waitedMs < LIMITS.wakeWaitMsMax; waitedMs += POLL_MS) {
       if (this.seemsAwake(peer)) {
@@ -155,8 +155,8 @@ export class Waker {
   }
 
   private async sendRound(peer: PeerId, attempt: Attempt, round: number): Promise<void> {
-    const { book, clock, events } = this.context
-    const node = book.nameOf(peer)
+    const { registry, clock, events } = this.context
+    const node = registry.nameOf(peer)
     const cards = this.wakeable.cardsOf(peer)
     if (cards.length === 0) throw new CodedError('wake.not_allowed', { node })
     const { by, error } = await this.sender.send(peer, round)
@@ -175,13 +175,18 @@ export class Waker {
   }
 
   private end(peer: PeerId, attempt: Attempt, error: CodedError | undefined): void {
-    const { clock, events, book } = this.context
+    const { clock, events, registry } = this.context
     this.attempts.delete(peer)
     attempt.ended.resolve(error)
     if (error === undefined) return
     const reach = attempt.sentAt === undefined ? this.sender.reach(peer) : undefined
     this.failures.set(peer, { error, at: clock.now(), reach })
-    events.record({ kind: 'member', type: 'member:not_woken', node: book.nameOf(peer), reason: error.code })
+    events.record({
+      kind: 'member',
+      type: 'member:not_woken',
+      node: registry.nameOf(peer),
+      reason: error.code,
+    })
   }
 
   private seemsAwake(peer: PeerId): boolean {

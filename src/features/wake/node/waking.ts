@@ -13,7 +13,7 @@ import type { WakeContext } from './context.ts'
 import { IdleSleep } from './idle-sleep.ts'
 import { OwnCards } from './own-cards.ts'
 import { PacketSender } from './packet-sender.ts'
-import { WakeableBook } from './wakeable-book.ts'
+import { WakeableTable } from './wakeable-table.ts'
 import { Waker } from './waker.ts'
 
 export type WakeSettings = ValuesOf<typeof WAKE_SETTINGS>
@@ -35,7 +35,7 @@ export function createWaking(
   let settings = initial
   const idleMs = (): number => (settings.wakeable ? settings.sleepWhenIdleMs : 0)
   const cards = new OwnCards(context)
-  const wakeable = new WakeableBook(context)
+  const wakeable = new WakeableTable(context)
   const waker = new Waker(context, wakeable, new PacketSender(context, wakeable, cards))
   const idle = new IdleSleep(context, idleMs)
 
@@ -66,11 +66,11 @@ export function createWaking(
     recordFields: () =>
       settings.wakeable ? { wake_cards: cards.recorded.map(({ mac, cidr }) => ({ mac, cidr })) } : {},
     warnings: () => [
-      ...waker.troubles(),
-      ...(idle.trouble === undefined
+      ...waker.problems(),
+      ...(idle.problem === undefined
         ? []
         : [
-            `this machine cannot suspend when it is idle (${idle.trouble}); correct that, or run \`populi sleep-when-idle off\``,
+            `this machine cannot suspend when it is idle (${idle.problem}); correct that, or run \`populi sleep-when-idle off\``,
           ]),
     ],
     onWorkStop: () => {

@@ -130,7 +130,7 @@ export const nodeSchema = z.object({
   incarnation: number,
   /** It is gone, and the mesh may wake it. */
   isAsleep: optional(z.boolean()),
-  /** Age of the last sign of life. Absent for `unseen`, and 0 for this node. */
+  /** Age of the last contact. Absent for `unseen`, and 0 for this node. */
   lastSeenAgoMs: absent(number),
   authority: z.enum(['leader', 'voter', 'learner', 'none']),
   /** Absent for an admin, which may do everything. */

@@ -44,7 +44,7 @@ const fallback = z.enum(['local', 'none', 'wait'])
 const filesCount = { files: count, bytes: count }
 
 /** The state of the files that the command has made or changed in the uploaded folder. */
-const comeHomeSchema = z.object({
+const downloadStateSchema = z.object({
   /** `kept`: they wait at the node until `populi files ID --get` asks for them. `waiting`: they come when they can. */
   state: z.enum(['home', 'kept', 'waiting']),
   ...filesCount,
@@ -71,7 +71,7 @@ const comeHomeSchema = z.object({
   /** Why they are not here yet. */
   error: optional(z.object({ code: text, message: text, hint: text })),
 })
-export type ComeHomeView = z.infer<typeof comeHomeSchema>
+export type DownloadStateView = z.infer<typeof downloadStateSchema>
 
 /** Something in the folder that stays here. */
 const leftOutSchema = z.object({
@@ -196,11 +196,13 @@ export const taskSchema = z.object({
       inside: optional(text),
       /** While files travel. */
       moved: optional(filesMovedSchema),
-      home: optional(comeHomeSchema),
+      home: optional(downloadStateSchema),
       /** The commit that was checked out, and whether tracked files differed from it. */
       git: optional(z.object({ commit: text, isDirty: z.boolean() })),
       /** The newest checkpoint that this node has fetched. `home` is set once the checkpoints were put into the folder. */
-      checkpoint: optional(z.object({ path: text, atUnixMs: unixMsField, home: optional(comeHomeSchema) })),
+      checkpoint: optional(
+        z.object({ path: text, atUnixMs: unixMsField, home: optional(downloadStateSchema) }),
+      ),
       /** The files of the last attempt that was interrupted, if the task has ended without any others. For an array: those of its members, of which `expected` will deliver by themselves. */
       unfetched: optional(z.object({ node: nodeIdField, ...filesCount, expected: optional(count) })),
       /** For people: how the files of its attempts have differed from what they may expect. */
@@ -264,7 +266,7 @@ export const taskDetailSchema = taskSchema.extend({
         exitCode: optional(number),
         files: optional(z.object(filesCount)),
         /** Set once the files were fetched or deleted. */
-        home: optional(comeHomeSchema),
+        home: optional(downloadStateSchema),
       }),
     ),
   ),

@@ -21,7 +21,7 @@ const SEED = Number(process.env['POPULI_LEGACY_SEED'] ?? Math.floor(Math.random(
 const NAMES = ['north', 'east', 'south'] as const
 /** Time for an election on a machine that runs all tests at once. */
 const LEADERLESS_MS_MAX = 120_000
-const LOOK_MS = 100
+const POLL_MS = 100
 
 /** Number of requests that a failed test reports. */
 const TOLD_MAX = 12
@@ -101,7 +101,7 @@ export class Site {
   begin(name: string): void {
     this.cases += 1
     this.asked = []
-    this.random = new Random([...name].reduce((hash, letter) => hash * 31 + letter.charCodeAt(0), SEED) | 0)
+    this.random = new Random([...name].reduce((hash, message) => hash * 31 + message.charCodeAt(0), SEED) | 0)
   }
 
   /** How to repeat the choice of nodes, and the requests that they got. */
@@ -151,7 +151,7 @@ export class Site {
         return false
       },
       LEADERLESS_MS_MAX,
-      LOOK_MS,
+      POLL_MS,
     )
     expectShape(ask, answer)
     return answer

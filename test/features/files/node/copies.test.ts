@@ -81,7 +81,7 @@ it('2 nodes: quarantine of either machine refuses a copy', async () => {
   for (const name of ['desk', 'attic'] as const) {
     scene = new CopyScene()
     const peer = `12D3KooW${name.padEnd(44, name)}` as PeerId
-    scene.standings.set(peer, { isQuarantined: true, isRetired: false, maintenance: undefined })
+    scene.adminStates.set(peer, { isQuarantined: true, isRetired: false, maintenance: undefined })
     expect(codeOf(await scene.end(scene.copy('attic:notes', '.')))).toBe('files.barred')
   }
 })

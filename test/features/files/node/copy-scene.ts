@@ -7,13 +7,13 @@ import { RELEASE, SERVE } from '../../../../src/features/files/node/messages.ts'
 import { ServedPaths } from '../../../../src/features/files/node/served-paths.ts'
 import type { Copied, CopyRequest, Progress, Served } from '../../../../src/features/files/process/index.ts'
 import type { CopyNotice, CopyRequestView } from '../../../../src/features/files/spec.ts'
-import type { Standing } from '../../../../src/membership/index.ts'
+import type { AdminState } from '../../../../src/membership/index.ts'
 import type { NewEvent } from '../../../../src/node/events/node-events.ts'
 import { Rpc } from '../../../../src/node/peers/rpc.ts'
 import { VirtualNetwork, VirtualTransport } from '../../../node/support/virtual-network.ts'
-import { Life, VirtualTime } from '../../../node/support/virtual-time.ts'
+import { Incarnation, VirtualTime } from '../../../node/support/virtual-time.ts'
 
-const FREE: Standing = { isQuarantined: false, isRetired: false, maintenance: undefined }
+const FREE: AdminState = { isQuarantined: false, isRetired: false, maintenance: undefined }
 const NAMES = ['desk', 'attic', 'nas'] as const
 type Name = (typeof NAMES)[number]
 
@@ -47,7 +47,7 @@ export class CopyScene {
   /** Such as `attic: desk link:files_read`. */
   readonly events: string[] = []
   private readonly places = new Set<string>()
-  readonly standings = new Map<PeerId, Standing>()
+  readonly adminStates = new Map<PeerId, AdminState>()
   readonly tooOld = new Set<Name>()
   readonly remotes = new Map(
     NAMES.map((name) => [
@@ -109,7 +109,7 @@ export class CopyScene {
   }
 
   private start(name: Name): void {
-    const life = new Life(this.time)
+    const life = new Incarnation(this.time)
     const transport = new VirtualTransport(present(peerOf(name), name), life, this.network)
     this.network.attach(transport)
     this.transports.set(name, transport)
@@ -117,7 +117,7 @@ export class CopyScene {
     const parts = {
       ...{ rpc, transport, scheduler: life, clock: life, nameOf },
       remote: present(this.remotes.get(name), name),
-      standing: (peer: PeerId) => this.standings.get(peer) ?? FREE,
+      adminState: (peer: PeerId) => this.adminStates.get(peer) ?? FREE,
       client: this.client(name),
       events: { record: ({ type, node }: NewEvent) => this.events.push(`${name}: ${node} ${type}`) },
       disk: {

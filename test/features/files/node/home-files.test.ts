@@ -6,7 +6,7 @@ import type { Rpc } from '../../../../src/node/peers/rpc.ts'
 import { unpredictableTaskIds } from '../../../../src/node/submitter/task-ids.ts'
 import type { TaskRecord } from '../../../../src/task/index.ts'
 import { VirtualNetwork, VirtualTransport } from '../../../node/support/virtual-network.ts'
-import { Life, VirtualTime } from '../../../node/support/virtual-time.ts'
+import { Incarnation, VirtualTime } from '../../../node/support/virtual-time.ts'
 
 const SENT = { files: 3, bytes: 9_700_000_000 }
 const REQUEST = {
@@ -29,7 +29,7 @@ let lost: number
 beforeEach(() => {
   time = new VirtualTime()
   const client = {
-    look: async () => ({ ...SENT, leftOut }),
+    scan: async () => ({ ...SENT, leftOut }),
     forget: async () => {
       forgotten += 1
     },
@@ -45,14 +45,14 @@ beforeEach(() => {
     client: client as unknown as FilesClient,
     rpc: { request } as unknown as Rpc,
     scheduler: time,
-    transport: new VirtualTransport('12D3KooWdesk' as never, new Life(time), new VirtualNetwork(time)),
+    transport: new VirtualTransport('12D3KooWdesk' as never, new Incarnation(time), new VirtualNetwork(time)),
     logger: silentLogger,
     taskIds: unpredictableTaskIds,
     recordOf: () => undefined,
     lacksLiveResults: () => false,
     findTask: () => expect.unreachable(),
     catchUp: async () => undefined,
-    rooms: {
+    freeSpaces: {
       told: () => told,
       ask: async (node) => {
         asked.push(node)
@@ -68,7 +68,7 @@ async function request(): Promise<Uint8Array> {
   return new Uint8Array()
 }
 
-const sizeOn = async (on: string | undefined) => (await home.look({ ...REQUEST, on })).request.folderBytes
+const sizeOn = async (on: string | undefined) => (await home.scan({ ...REQUEST, on })).request.folderBytes
 
 it('gives placement the size of the folder', async () => {
   expect(await sizeOn(undefined)).toBe(SENT.bytes)
@@ -80,7 +80,7 @@ it('gives placement the size of the folder', async () => {
 
 it('names what a command needs and what stays here, as a shell reads it', async () => {
   leftOut = [{ path: 'my tools', because: 'ignored', by: '.gitignore' }]
-  await expect(home.look({ ...REQUEST, argv: ['my tools/run'], on: undefined })).rejects.toMatchObject({
+  await expect(home.scan({ ...REQUEST, argv: ['my tools/run'], on: undefined })).rejects.toMatchObject({
     message: 'my tools is not uploaded, but the command needs it',
     hint: "`--with 'my tools'` uploads it",
   })
@@ -94,7 +94,7 @@ it('forgets the folder of a command that is not run', async () => {
 it('refuses a folder that does not fit on the requested node, which is asked before', async () => {
   told = 5_000_000_000
   answer = () => 6_000_000_000
-  const refused = home.look({ ...REQUEST, on: 'nas' })
+  const refused = home.scan({ ...REQUEST, on: 'nas' })
   await expect(refused).rejects.toMatchObject({
     code: 'files.no_room_there',
     exitCode: 4,

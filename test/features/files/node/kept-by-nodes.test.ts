@@ -5,7 +5,7 @@ import type { CleanUpRequest } from '../../../../src/features/files/process/oper
 import type { NewEvent } from '../../../../src/node/events/node-events.ts'
 import { Rpc } from '../../../../src/node/peers/rpc.ts'
 import { VirtualNetwork, VirtualTransport } from '../../../node/support/virtual-network.ts'
-import { Life, VirtualTime } from '../../../node/support/virtual-time.ts'
+import { Incarnation, VirtualTime } from '../../../node/support/virtual-time.ts'
 
 const DESK = `12D3KooW${'desk'.repeat(11)}` as PeerId
 const ATTIC = `12D3KooW${'atic'.repeat(11)}` as PeerId
@@ -16,7 +16,7 @@ const NAMES = new Map([
 
 let time: VirtualTime
 let lends: boolean
-let room: number
+let space: number
 let cleanUps: CleanUpRequest[]
 let events: NewEvent[]
 let nodes: Map<PeerId, KeptByNodes>
@@ -25,14 +25,14 @@ beforeEach(() => {
   time = new VirtualTime()
   const network = new VirtualNetwork(time)
   lends = true
-  room = 7
+  space = 7
   cleanUps = []
   events = []
   nodes = new Map([DESK, ATTIC].map((self) => [self, nodeAt(self, network)]))
 })
 
 function nodeAt(self: PeerId, network: VirtualNetwork): KeptByNodes {
-  const life = new Life(time)
+  const life = new Incarnation(time)
   const transport = new VirtualTransport(self, life, network)
   network.attach(transport)
   const size = { files: 2, bytes: 10 }
@@ -46,7 +46,7 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptByNodes {
         return lends
       },
     },
-    standing: () => ({ isQuarantined: false, isRetired: false, maintenance: undefined }),
+    adminState: () => ({ isQuarantined: false, isRetired: false, maintenance: undefined }),
     nameOf: (peer) => NAMES.get(peer) ?? peer,
     peerOf: (name) => [...NAMES].find(([, known]) => known === name)?.[0],
     noSuchNode: (node) => new CodedError('task.no_such_node', { node }),
@@ -57,7 +57,7 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptByNodes {
     openTasks: () => ['9' as TaskId],
     events: { record: (event) => events.push(event) },
     client: {
-      roomWhenEmpty: () => undefined,
+      spaceWhenEmpty: () => undefined,
       cleanUp: async (request) => {
         cleanUps.push(request)
         return { copies: 1, bytes: 10, results: ['8-2-secret'] }
@@ -68,7 +68,7 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptByNodes {
           { id: 'x', execution: '4711-3-secret', ...size, sinceUnixMs: at, untilUnixMs: at + 60_000 },
         ],
         disk: { totalBytes: 100, freeBytes: 50 },
-        roomBytes: room,
+        roomBytes: space,
       }),
     },
   })
@@ -115,7 +115,7 @@ it('2 nodes: all copies that no command needs are deleted when a user says so', 
 
 it('1 node: looks every hour, and records results that nobody has fetched in time', async () => {
   await time.run(3_700_000)
-  // Both nodes look once after their start, and once an hour.
+  // Both nodes scan once after their start, and once an hour.
   expect(cleanUps.map(({ copiesMin }) => copiesMin)).toEqual([0, 0, 0, 0])
   expect(events[0]).toMatchObject({ type: 'task:files_deleted', detail: { taskId: '8', at: 'worker' } })
 })
@@ -126,7 +126,7 @@ it('1 node: tells its room as soon as it was measured, and measures it again aft
   await ask(false)
   expect(attic.roomBytes).toBe(7)
   // Results waited there, and may have gone home by now.
-  room = 60
+  space = 60
   attic.taskEnded()
   await time.run(29_000)
   expect(attic.roomBytes).toBe(7)

@@ -11,7 +11,7 @@ import type { FilesClient } from '../../../../src/features/files/process/index.t
 import { Rpc } from '../../../../src/node/peers/rpc.ts'
 import type { OfferRecord, Outcome } from '../../../../src/task/index.ts'
 import { VirtualNetwork, VirtualTransport } from '../../../node/support/virtual-network.ts'
-import { Life, VirtualTime } from '../../../node/support/virtual-time.ts'
+import { Incarnation, VirtualTime } from '../../../node/support/virtual-time.ts'
 
 const ATTIC = `12D3KooW${'atic'.repeat(11)}` as PeerId
 const RECORD = { taskId: 7, idempotencyKey: 'key', leaseId: 3 as LeaseId, submitter: ATTIC } as OfferRecord
@@ -26,7 +26,7 @@ let unwanted: AbortController
 
 beforeEach(() => {
   time = new VirtualTime()
-  const life = new Life(time)
+  const life = new Incarnation(time)
   const transport = new VirtualTransport(ATTIC, life, new VirtualNetwork(time))
   const collect: FilesClient['collect'] = async () => {
     const code = errors.length > 1 ? errors.shift() : errors[0]
@@ -38,7 +38,7 @@ beforeEach(() => {
       transport,
       scheduler: life,
       logger: silentLogger,
-      makeRoom: async () => false,
+      makeSpace: async () => false,
       onEnded: () => undefined,
     },
     rpc: new Rpc(transport, life, silentLogger),

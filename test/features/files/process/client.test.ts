@@ -23,7 +23,7 @@ import {
 
 /** What a node relies on. The compiler checks it. */
 type Expected = {
-  look(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary>
+  scan(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary>
   serve(tree: Tree): Promise<Served>
   stopServing(id: string): Promise<void>
   fill(request: FillRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Filled>
@@ -54,18 +54,18 @@ test('a full disk is named, wherever it is noticed', async () => {
     files.stop()
     rmSync(folder, { recursive: true, force: true })
   })
-  await expect(files.look({ task: 't', folder, also: [] })).rejects.toMatchObject({ code: 'files.disk_full' })
+  await expect(files.scan({ task: 't', folder, also: [] })).rejects.toMatchObject({ code: 'files.disk_full' })
 })
 
 test('a call that is running when the process is stopped fails with a code', async () => {
   const files = client()
-  const looking = files.look({ task: 't', folder: '/', also: [] })
+  const looking = files.scan({ task: 't', folder: '/', also: [] })
   files.stop()
   await expect(looking).rejects.toMatchObject({ code: 'files.process_lost' })
 })
 
 test('a call that was cancelled before it began starts no process', async () => {
-  const looking = client().look({ task: 't', folder: '/', also: [] }, AbortSignal.abort())
+  const looking = client().scan({ task: 't', folder: '/', also: [] }, AbortSignal.abort())
   await expect(looking).rejects.toMatchObject({ code: 'operation.cancelled' })
 })
 

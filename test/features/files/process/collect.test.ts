@@ -16,17 +16,17 @@ import type { Stamps } from '../../../../src/features/files/core/index.ts'
 import { collectResults } from '../../../../src/features/files/process/copies/changes.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
-let room: string
+let space: string
 let folder: string
 let into: string
 
 beforeEach(() => {
-  room = mkdtempSync(join(tmpdir(), 'populi-collect-'))
-  folder = join(room, 'project')
-  into = join(room, 'held')
+  space = mkdtempSync(join(tmpdir(), 'populi-collect-'))
+  folder = join(space, 'project')
+  into = join(space, 'held')
   mkdirSync(folder)
 })
-afterEach(() => rmSync(room, { recursive: true }))
+afterEach(() => rmSync(space, { recursive: true }))
 
 const write = (path: string, text = path): void => {
   mkdirSync(join(folder, path, '..'), { recursive: true })

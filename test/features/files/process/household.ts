@@ -16,7 +16,7 @@ import { temporaryFolder } from './support.ts'
 
 export type Worker = 'attic' | 'nas'
 type Machine = 'desk' | Worker
-type ScanOptions = Partial<Request<'look'>>
+type ScanOptions = Partial<Request<'scan'>>
 
 const RUNNING = { signal: new AbortController().signal, report: () => undefined }
 
@@ -56,7 +56,7 @@ export class Household {
 
   async submit(options: ScanOptions = {}) {
     const task = String(++this.tasks)
-    return { task, ...(await this.call('desk', 'look', { task, folder: this.folder, also: [], ...options })) }
+    return { task, ...(await this.call('desk', 'scan', { task, folder: this.folder, also: [], ...options })) }
   }
 
   async begin(

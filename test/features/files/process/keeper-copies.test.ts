@@ -15,7 +15,7 @@ const read = (folder: string, path: string): string => readFileSync(join(folder,
 class Kept extends Household {
   copy = ''
 
-  async upload(scan: Partial<Request<'look'>> = {}, spared: string[] = []): Promise<void> {
+  async upload(scan: Partial<Request<'scan'>> = {}, spared: string[] = []): Promise<void> {
     const { task } = await this.submit(scan)
     const { folder } = await this.served('desk', { kind: 'sent', task }, (from) =>
       this.call('nas', 'updateKeeperCopy', { copy: COPY, name: 'project', from, spared, wanted: [] }),
@@ -28,7 +28,7 @@ class Kept extends Household {
     const { home, hash } = await this.served('nas', { kind: 'gathered', copy: COPY }, (from) =>
       this.call('desk', 'bringGathered', { ...request, from }),
     )
-    if (isAcknowledged) await this.call('nas', 'noteDownloaded', { copy: COPY, hash })
+    if (isAcknowledged) await this.call('nas', 'recordDownloaded', { copy: COPY, hash })
     return home
   }
 
@@ -104,7 +104,7 @@ test('an acknowledgement of another tree forgets no result', async () => {
   write(mesh.copy, { model: 'm' })
   await mesh.served('nas', { kind: 'gathered', copy: COPY }, async () => undefined)
 
-  await mesh.call('nas', 'noteDownloaded', { copy: COPY, hash: '0'.repeat(64) })
+  await mesh.call('nas', 'recordDownloaded', { copy: COPY, hash: '0'.repeat(64) })
 
   expect(await mesh.download()).toMatchObject({ names: ['model'] })
 })
@@ -123,7 +123,7 @@ test('ignored data that an unfinished task needs stays, and reaches its workers'
   const mesh = new Kept()
   write(mesh.folder, { '.gitignore': 'data/', 'data/big': 'corpus' })
   await mesh.upload({ also: ['data'] })
-  expect(await mesh.call('nas', 'look', { task: '50', folder: mesh.copy, also: [] })).toMatchObject({
+  expect(await mesh.call('nas', 'scan', { task: '50', folder: mesh.copy, also: [] })).toMatchObject({
     files: 2,
   })
 

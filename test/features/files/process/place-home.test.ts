@@ -23,13 +23,13 @@ import { type PlaceRequest, placeHome } from '../../../../src/features/files/pro
 import type { SentEntry } from '../../../../src/features/files/process/placing/versions.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
-let room: string
+let space: string
 let rounds = 0
 
 beforeAll(() => {
-  room = mkdtempSync(join(tmpdir(), 'populi-home-'))
+  space = mkdtempSync(join(tmpdir(), 'populi-home-'))
 })
-afterAll(() => rmSync(room, { recursive: true }))
+afterAll(() => rmSync(space, { recursive: true }))
 afterEach(() => vi.restoreAllMocks())
 
 /** The content of each file by its path. */
@@ -67,8 +67,8 @@ function remove(folder: string, path: string): void {
 
 /** Sends a folder, changes it, and fills the staging folder with what came back. */
 function prepare({ sent, here, back, deletes, isHashed }: Versions): PlaceRequest {
-  const folder = join(room, `${rounds}`, 'project')
-  const staging = join(room, `${rounds++}`, 'staging')
+  const folder = join(space, `${rounds}`, 'project')
+  const staging = join(space, `${rounds++}`, 'staging')
   write(folder, sent)
   const entries = walk(folder).map((entry): SentEntry => {
     if (entry.kind !== 'file') return entry

@@ -49,9 +49,9 @@ test('a file for which the store has no space goes as it is at the upload, and b
   mesh.restart('desk')
   // A file system that can clone has the large file in the snapshot too.
   if (sent.unsaved) await expect(mesh.begin('attic', sent)).rejects.toMatchObject({ code: 'files.changed' })
-  const { folder, notes } = await mesh.begin('attic', sent)
+  const { folder, notices } = await mesh.begin('attic', sent)
   expect(read(folder, 'small')).toBe('old')
-  expect(notes).toEqual(sent.unsaved && ['not in the snapshot of the task, and taken as it is now: large'])
+  expect(notices).toEqual(sent.unsaved && ['not in the snapshot of the task, and taken as it is now: large'])
   expect(read(folder, 'large') === 'newer').toBe(sent.unsaved?.files === 1)
 })
 
@@ -83,7 +83,7 @@ test('results that a .populiignore names stay with the machine that made them, a
   const { sent, begun } = await mesh.run('attic', (copy) => expect(read(copy, 'runs/model')).toBe('first'))
   expect([sent.leftOut, begun.bytes]).toMatchObject([[{ path: 'runs', madeOn: ['attic'] }], 0])
   const other = await mesh.run('nas', (copy) => write(copy, { 'runs/model': 'second' }))
-  expect(other.begun.notes).toEqual([
+  expect(other.begun.notices).toEqual([
     expect.stringMatching(/lacks 5 bytes of earlier results.*: runs\/model/),
   ])
   expect(other.home.beside).toEqual([{ path: 'runs/model', as: 'runs/model.from-nas-3', because: 'unseen' }])

@@ -17,13 +17,13 @@ import { placeHome } from '../../../../src/features/files/process/placing/place-
 import { scanFolder } from '../../../../src/features/files/process/scan/scan.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
-let room: string
+let space: string
 let rounds = 0
 
 beforeAll(() => {
-  room = mkdtempSync(join(tmpdir(), 'populi-trip-'))
+  space = mkdtempSync(join(tmpdir(), 'populi-trip-'))
 })
-afterAll(() => rmSync(room, { recursive: true }))
+afterAll(() => rmSync(space, { recursive: true }))
 
 /** A path that contains another one makes a folder of what was a file, and the other way round. */
 const path = fc.constantFrom('a', 'a/b', 'a/b/c', 'd', 'd/e', 'f')
@@ -69,7 +69,7 @@ test('a folder that nobody changed meanwhile becomes as the command has left its
       steps.map((all) => all.filter(({ kind }) => kind !== 'delete')),
       steps,
       (first, command) => {
-        const at = join(room, `${rounds++}`)
+        const at = join(space, `${rounds++}`)
         const [folder, workspace, held, staging] = ['home', 'work', 'held', 'staging'].map((name) =>
           join(at, name),
         ) as [string, string, string, string]

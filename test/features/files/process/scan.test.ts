@@ -6,15 +6,15 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { scanFolder } from '../../../../src/features/files/process/scan/scan.ts'
 
-let room: string
+let space: string
 let folder: string
 
 beforeEach(() => {
-  room = mkdtempSync(join(tmpdir(), 'populi-look-'))
-  folder = join(room, 'project')
+  space = mkdtempSync(join(tmpdir(), 'populi-look-'))
+  folder = join(space, 'project')
   mkdirSync(folder)
 })
-afterEach(() => rmSync(room, { recursive: true }))
+afterEach(() => rmSync(space, { recursive: true }))
 
 function write(files: Readonly<Record<string, string>>): void {
   for (const [path, text] of Object.entries(files)) {
@@ -23,7 +23,7 @@ function write(files: Readonly<Record<string, string>>): void {
   }
 }
 
-/** The files that go along, without the ignore files themselves. */
+/** The files that are uploaded, without the ignore files themselves. */
 const going = (also: readonly string[] = [], at = folder): string[] =>
   scanFolder(at, also).entries.flatMap(({ kind, path }) =>
     kind === 'folder' || path.endsWith('ignore') ? [] : [path],
@@ -142,9 +142,9 @@ test.runIf(spawnSync('git', ['--version']).status === 0)(
       '--allow-empty',
       '--message=first',
     )
-    git('worktree', 'add', '--quiet', join(room, 'tree'))
+    git('worktree', 'add', '--quiet', join(space, 'tree'))
     write({ '.git/info/exclude': 'data', '../tree/data': '', '../tree/a': '' })
-    expect(going([], join(room, 'tree'))).toEqual(['a'])
+    expect(going([], join(space, 'tree'))).toEqual(['a'])
   },
 )
 

@@ -88,7 +88,7 @@ export class Pair {
   private readonly id = `test-${made++}`
 
   async offer(tree: Tree = { kind: 'sent', task: this.id }): Promise<Source> {
-    if (tree.kind === 'sent') await this.source.look({ task: tree.task, folder: this.folder, also: [] })
+    if (tree.kind === 'sent') await this.source.scan({ task: tree.task, folder: this.folder, also: [] })
     return { ...(await this.source.serve(tree)), hosts: ['127.0.0.1'] }
   }
 
@@ -120,7 +120,7 @@ export class Pair {
     return `${this.id}-${name}`
   }
 
-  /** Looks at the folder and sends it. */
+  /** Scans the folder and sends it. */
   async send(options: Options = {}): Promise<Filled> {
     const from = await this.offer()
     try {

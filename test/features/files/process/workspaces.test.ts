@@ -8,6 +8,6 @@ test('a copy of a folder can be used again after a full disk has left its notes 
   const root = temporaryFolder()
   const workspaces = new Workspaces(root)
   const { folder } = workspaces.take('thesis-1', 'thesis', 'first')
-  for (const note of ['name', 'execution']) truncateSync(join(root, 'thesis-1/.populi', note))
+  for (const notice of ['name', 'execution']) truncateSync(join(root, 'thesis-1/.populi', notice))
   expect(new Workspaces(root).take('thesis-1', 'thesis', 'second').folder).toBe(folder)
 })

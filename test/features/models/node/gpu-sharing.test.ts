@@ -10,7 +10,7 @@ import type { ModelsConfig } from '../../../../src/features/models/settings.ts'
 import type { DeviceProcess } from '../../../../src/gpu/index.ts'
 import { Gpus } from '../../../../src/node/devices/gpus.ts'
 import type { OfferRecord } from '../../../../src/task/index.ts'
-import { played, ready } from '../../../node/devices/played-look.ts'
+import { played, ready } from '../../../node/devices/fake-sample.ts'
 import { VirtualTime } from '../../../node/support/virtual-time.ts'
 import { PlayedServer } from '../http/played-server.ts'
 

@@ -27,7 +27,7 @@ it('the models of a wakeable machine are fetched before any request, and are kno
   new PeerOffers(context).updateWakeable()
   await expect.poll(() => disk.size).toBe(1)
   expect(request).toHaveBeenCalledTimes(1)
-  const asleep = { ...DESK, sleep: { state: 'asleep', note: '' } } as const
+  const asleep = { ...DESK, sleep: { state: 'asleep', notice: '' } } as const
   expect(new PeerOffers(context).of(asleep, () => true)).toEqual([
     { ...OFFER, state: 'asleep', loadMs: 0, othersRequests: 0 },
   ])

@@ -42,15 +42,15 @@ test('c asks, y stops, and every other key does not', () => {
   expect(pressed(['end', 'c']).actions).toEqual([])
   expect(pressed(['end', 'c', 'y']).actions).toMatchObject([{ type: 'stop', task: { taskId: '84' } }])
   expect(pressed(['end', 'c', 'n', 'y']).actions).toEqual([])
-  expect(pressed(['end', 'c', 'enter']).state.note).toBe('nothing was stopped')
+  expect(pressed(['end', 'c', 'enter']).state.notice).toBe('nothing was stopped')
   const gone = { ...OVERVIEW, tasks: [] }
   expect(pressed(['y'], gone, pressed(['end', 'c']).state)).toMatchObject({
-    ...{ actions: [], state: { note: 'the task has ended already' } },
+    ...{ actions: [], state: { notice: 'the task has ended already' } },
   })
 })
 
 test('a task that has ended can be opened and read, and not be stopped', () => {
-  expect(pressed(['end', 'c'], WITH_ENDED).state.note).toBe('the task has ended already')
+  expect(pressed(['end', 'c'], WITH_ENDED).state.notice).toBe('the task has ended already')
   expect(pressed(['end', 'l'], WITH_ENDED).actions).toEqual([{ type: 'output', taskId: '82' }])
 })
 
@@ -62,7 +62,7 @@ test('d drains a machine and takes that back, and never a task', () => {
   expect(pressed(['down', 'd'], view).actions).toEqual([{ type: 'drain', node: 'desk', on: false }])
   expect(pressed(['end', 'd'])).toMatchObject({
     actions: [],
-    state: { note: expect.stringContaining('machine') },
+    state: { notice: expect.stringContaining('machine') },
   })
 })
 
@@ -78,7 +78,7 @@ test('l and Enter open the tasks of this machine and of others', () => {
 
 test('t lists all tasks, Enter opens an array to its members, and Escape goes back step by step', () => {
   const tasks = [SWEEP, DONE].map((task) => listedTask(task, OVERVIEW.node))
-  const view = { ...OVERVIEW, found: { tasks, notes: [] } }
+  const view = { ...OVERVIEW, found: { tasks, notices: [] } }
   const at = (...keys: Key[]) => pressed(['t', ...keys], view)
   expect(at('down', 'enter').state).toMatchObject({ pane: 'mesh', partOf: SWEEP.taskId })
   expect(at('down', 'enter', 'escape').state).toMatchObject({
@@ -88,7 +88,7 @@ test('t lists all tasks, Enter opens an array to its members, and Escape goes ba
   })
   expect(at('down', 'enter', 'escape', 'escape').state).toEqual(START)
   expect(at('down', 'c', 'y').actions).toMatchObject([{ type: 'stop', task: { taskId: '90' } }])
-  expect(at('end', 'c').state.note).toBe('the task has ended already')
+  expect(at('end', 'c').state.notice).toBe('the task has ended already')
   expect(at('end', 'enter').actions).toEqual([{ type: 'details', taskId: DONE.taskId }])
 })
 

@@ -4,7 +4,7 @@ import type { VNode } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { KiB, MiB, sizeText } from '../../../../base/index.ts'
 import type { ArtifactView } from '../../../artifacts/spec.ts'
-import { Trouble } from '../banners.tsx'
+import { ServerProblem } from '../banners.tsx'
 import { type Answer, call } from '../calls.ts'
 import { useLive } from '../live.ts'
 import { ACROSS_MESH, bytesOf, Output, SLOW_TIMEOUT_MS, save } from './parts.tsx'
@@ -15,14 +15,14 @@ const UNFOLDED_BYTES_MAX = MiB
 const TEXT_BYTES_MAX = 256 * KiB
 
 export function Artifacts({ taskId }: { taskId: string }): VNode | null {
-  const { artifacts = [], trouble } = useLive('artifacts', { taskId }, ACROSS_MESH).value ?? {}
-  if (artifacts.length === 0 && trouble === undefined) return null
+  const { artifacts = [], trouble: problem } = useLive('artifacts', { taskId }, ACROSS_MESH).value ?? {}
+  if (artifacts.length === 0 && problem === undefined) return null
   const newest = artifacts.slice(-UNFOLDED_MAX)
   const { compare } = new Intl.Collator(undefined, { numeric: true })
   return (
     <section aria-label="Artifacts">
       <h2>Artifacts</h2>
-      {trouble !== undefined && <p class="banner yellow">{trouble}</p>}
+      {problem !== undefined && <p class="banner yellow">{problem}</p>}
       {artifacts
         .toSorted((one, other) => compare(one.name, other.name))
         .map((one) => (
@@ -52,7 +52,7 @@ function Artifact({ taskId, name, bytes, atUnixMs, isNew }: ArtifactProps): VNod
       <summary>
         {name} <span class="dim">{sizeText(bytes)}</span>
       </summary>
-      <Trouble failure={got?.failure} />
+      <ServerProblem failure={got?.failure} />
       {got?.value && <Content name={name} base64={got.value.base64} />}
     </details>
   )

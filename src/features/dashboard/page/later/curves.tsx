@@ -82,12 +82,12 @@ export function Curves({
         </>
       )}
       <ul class="legend">
-        {tasks.map(({ taskId, name, curve, note }, at) => (
+        {tasks.map(({ taskId, name, curve, notice }, at) => (
           <li key={taskId}>
             <i class={styleOf(at)} />
             <a href={linkTo('task', taskId)}>{name}</a>{' '}
             <span class={curve?.nanSince === undefined ? 'dim' : 'diverged'}>
-              {[lastOf(curve), note].filter(Boolean).join(', ')}
+              {[lastOf(curve), notice].filter(Boolean).join(', ')}
             </span>
           </li>
         ))}

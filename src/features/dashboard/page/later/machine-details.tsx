@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact'
 import { eventSentence, sentenceOf } from '../../../../cli/render/index.ts'
-import { type Gpu, gib, gpuWork, isThere, machineNotes, metersOf } from '../../../overview/render/index.ts'
+import { type Gpu, gib, gpuWork, isThere, machineNotices, metersOf } from '../../../overview/render/index.ts'
 import type { MeshMachineView } from '../../../overview/spec.ts'
 import { Drain, StopLending } from '../actions.tsx'
 import { Banners } from '../banners.tsx'
@@ -41,7 +41,7 @@ export function MachineDetails({ machine, scene }: { machine: MeshMachineView; s
         <StopLending machine={machine} scene={scene} />
         <Drain machine={machine} scene={scene} />
       </Heading>
-      <Tags spans={machineNotes(machine)} />
+      <Tags spans={machineNotices(machine)} />
       <Banners banners={banners.filter(({ node }) => node === nodeId)} />
       <Facts of={facts} />
       {isThere(machine) && <Meters of={metersOf(machine)} />}

@@ -1,7 +1,7 @@
 /** Small parts of the details and the further views. */
 import type { ComponentChildren, VNode } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import { Trouble } from '../banners.tsx'
+import { ServerProblem } from '../banners.tsx'
 import type { Failure } from '../calls.ts'
 
 /** The largest artifact over a slow mobile link. */
@@ -13,7 +13,7 @@ const TYPING_MS = 300
 
 /** An error of the node. The page as a whole says when the node does not answer. */
 export const Refusal = ({ failure }: { failure: Failure | undefined }): VNode => (
-  <Trouble failure={failure?.code === undefined ? undefined : failure} />
+  <ServerProblem failure={failure?.code === undefined ? undefined : failure} />
 )
 
 export function Search({ label, onSearch }: { label: string; onSearch: (text: string) => void }): VNode {

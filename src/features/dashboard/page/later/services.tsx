@@ -31,7 +31,7 @@ export function Schedules(): VNode {
   )
 }
 
-function Schedule({ name, when, next, trouble, runs: [last, ...earlier] }: ScheduleSummary): VNode {
+function Schedule({ name, when, next, problem, runs: [last, ...earlier] }: ScheduleSummary): VNode {
   return (
     <li class="service">
       <div class="subject">
@@ -50,7 +50,7 @@ function Schedule({ name, when, next, trouble, runs: [last, ...earlier] }: Sched
             ))}
           </details>
         )}
-        {trouble !== undefined && <Reasons of={[trouble]} />}
+        {problem !== undefined && <Reasons of={[problem]} />}
       </div>
     </li>
   )
@@ -66,7 +66,7 @@ function Run({ run, taskId, text }: RunSummary): VNode {
 
 export function Models(): VNode {
   const { value, failure } = useLive('models', {}, { pollMs: MODELS_POLL_MS })
-  const { models = [], notes = [] } = value ?? {}
+  const { models = [], notices = [] } = value ?? {}
   return (
     <section aria-label="Models" class="wide stack">
       <Refusal failure={failure} />
@@ -83,9 +83,9 @@ export function Models(): VNode {
           ))}
         </ul>
       )}
-      {notes.map((note) => (
-        <p key={note} class="dim">
-          <Sentence text={note} />
+      {notices.map((notice) => (
+        <p key={notice} class="dim">
+          <Sentence text={notice} />
         </p>
       ))}
     </section>

@@ -115,8 +115,8 @@ class Scan {
       const because = this.keep.has(inside) ? 'kept' : isMachineName(one.name) ? 'machine' : undefined
       if (isRepositoryName(one.name) && isSent) continue
       if (!isSent && takes === 'sent') continue
-      if (!isSent && because !== undefined) this.noteIfWritten(inside, because)
-      else if (Buffer.byteLength(inside) > LIMITS.resultPathBytesMax) this.noteIfWritten(path, 'too_deep')
+      if (!isSent && because !== undefined) this.recordIfWritten(inside, because)
+      else if (Buffer.byteLength(inside) > LIMITS.resultPathBytesMax) this.recordIfWritten(path, 'too_deep')
       else if (one.isDirectory()) this.takeFolder(inside, this.takesIn(inside, takes), because)
       else this.takeLeaf(inside, this.takesIn(inside, takes))
     }
@@ -132,7 +132,7 @@ class Scan {
     const found = this.namesIn(path)
     const because = given ?? (isMachineFolder(found.map(({ name }) => name)) ? 'machine' : undefined)
     const isSent = this.folders.has(path)
-    if (because !== undefined) this.noteIfWritten(path, because)
+    if (because !== undefined) this.recordIfWritten(path, because)
     if (because !== undefined && !isSent) return
     const count = this.entries.push(folderEntry(stats, path))
     this.enter(path, because === undefined ? takes : 'sent', found)
@@ -153,7 +153,7 @@ class Scan {
     else this.entries.push({ kind: 'link', path, target })
   }
 
-  private noteIfWritten(path: string, because: Stays['because']): void {
+  private recordIfWritten(path: string, because: Stays['because']): void {
     if (isDisposable(nameOf(path)) || this.stays.at(-1)?.path === path) return
     if (this.isWritten(path)) this.stays.push({ path, because })
   }

@@ -39,7 +39,7 @@ export class CopyRecord {
   constructor(workspace: Workspace) {
     this.workspace = workspace
     this.reset(PlacedTree.read(workspace.record))
-    for (const line of textOf(workspace.note('changes'))?.split('\n') ?? []) {
+    for (const line of textOf(workspace.stateFile('changes'))?.split('\n') ?? []) {
       // A full disk may have cut the line off.
       const [bytes, deleted] = tryRead(() => JSON.parse(line) as [string, string[]]) ?? []
       const tree = bytes && PlacedTree.decode(new Uint8Array(Buffer.from(bytes, 'base64')))
@@ -55,7 +55,7 @@ export class CopyRecord {
 
   add(tree: PlacedTree, deleted: readonly string[]): void {
     appendFileSync(
-      this.workspace.note('changes'),
+      this.workspace.stateFile('changes'),
       `\n${JSON.stringify([Buffer.from(tree.encode()).toString('base64'), deleted])}`,
     )
     this.apply(tree, deleted)

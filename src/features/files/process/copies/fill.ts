@@ -44,14 +44,14 @@ interface Kept {
   readonly kept: readonly string[]
 }
 
-export function keptIn({ note }: Workspace): Kept {
-  const [keep = '', kept = ''] = textOf(note('kept'))?.split('\0\0') ?? []
+export function keptIn({ stateFile }: Workspace): Kept {
+  const [keep = '', kept = ''] = textOf(stateFile('kept'))?.split('\0\0') ?? []
   return { keep: keep.split('\0').filter(Boolean), kept: kept.split('\0').filter(Boolean) }
 }
 
-export function writeKept({ note }: Workspace, { keep, kept }: Kept): void {
+export function writeKept({ stateFile }: Workspace, { keep, kept }: Kept): void {
   const text = `${keep.join('\0')}\0\0${[...new Set(kept)].join('\0')}`
-  if (text !== (textOf(note('kept')) ?? '\0\0')) writeWhole(note('kept'), text)
+  if (text !== (textOf(stateFile('kept')) ?? '\0\0')) writeWhole(stateFile('kept'), text)
 }
 
 interface Filling {
@@ -69,7 +69,7 @@ interface Filling {
 
 export async function fillCopy(filling: Filling, running: Running): Promise<Filled> {
   const { workspace, record, revision } = filling
-  const { folder, note } = workspace
+  const { folder, stateFile } = workspace
   const { paths } = record.focus() ?? {}
   const wishes = { revision, changes: paths && record.hash ? { since: record.hash, paths } : undefined }
   using transfer = await Transfer.open(filling.from, record.whole, running, wishes)
@@ -84,7 +84,7 @@ export async function fillCopy(filling: Filling, running: Running): Promise<Fill
   const isSame = placed === record.whole && !copy.hasChangedRules && isAsPlaced(folder, placed, copy.roots)
   if (!isSame) {
     const changes = copy.compare(placed, record, focus)
-    if (!isPartial) rmSync(note('changes'), { force: true })
+    if (!isPartial) rmSync(stateFile('changes'), { force: true })
     removeBytecode(folder, changes, record)
     const { bytes } = await applyChanges(transfer, changes, {
       ...{ folder, placed, record: isPartial ? undefined : workspace.record },
@@ -97,14 +97,14 @@ export async function fillCopy(filling: Filling, running: Running): Promise<Fill
   }
   if (filling.isMember) record.watchFrom(placed.entries)
   else record.unwatch()
-  rmSync(note('returned'), { force: true })
+  rmSync(stateFile('returned'), { force: true })
   const missing = isSame ? [] : record.missing()
   const lacks = `the worker lacks ${sizeText(sizeOf(missing).bytes)} of earlier results, which \`--with\` uploads`
-  const notes = [
-    ...copy.notes,
+  const notices = [
+    ...copy.notices,
     ...describePaths({ [NEWER]: newer, [lacks]: missing.map(({ path }) => path) }),
   ]
-  return { folder, ...moved, ...(git && { git }), ...(notes.length > 0 && { notes }) }
+  return { folder, ...moved, ...(git && { git }), ...(notices.length > 0 && { notices }) }
 }
 
 /** Python knows a source by its size and its time in whole seconds, and two branches can take turns faster than that. */
@@ -117,7 +117,7 @@ function removeBytecode(folder: string, { files }: FolderChanges, record: CopyRe
 }
 
 class Copy {
-  readonly notes: string[] = []
+  readonly notices: string[] = []
   /** The paths that stay. */
   readonly roots: Set<string>
   readonly hasChangedRules: boolean
@@ -213,8 +213,8 @@ class Copy {
     if (!this.roots.has(parentOf(path))) this.roots.add(as)
     this.save()
     renameSync(`${folder}/${path}`, `${folder}/${as}`)
-    if (this.notes.length < NAMED_MAX)
-      this.notes.push(`the ${path} that was made on the worker is now called ${as}`)
+    if (this.notices.length < NAMED_MAX)
+      this.notices.push(`the ${path} that was made on the worker is now called ${as}`)
   }
 
   private save(): void {
@@ -233,8 +233,8 @@ class Copy {
  * A file may have been edited before the last command here has built from its former content. Build tools would take it for older than what they have
  * built, so it gets the time at which that command ended. Files keep their order in time.
  */
-function mtimesFor({ note }: Workspace, { files }: FolderChanges): MtimeOf | undefined {
-  const endedMs = statIfExists(note('ended'))?.mtimeMs
+function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeOf | undefined {
+  const endedMs = statIfExists(stateFile('ended'))?.mtimeMs
   if (endedMs === undefined) return undefined
   const older = files.filter(({ entry, present }) => present !== undefined && entry.mtimeMs <= endedMs)
   const ranks = new Map(

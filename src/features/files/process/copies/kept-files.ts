@@ -11,8 +11,8 @@ import { chooseDeletions, spaceAvailable } from '../../core/index.ts'
 import { diskOf, folderNameOf, namesIn, removeTree, removeTreeSlowly, textOf, tryRead } from '../disk.ts'
 import type { CleanedUp, CleanUpRequest, KeptList } from '../operations.ts'
 
-/** The notes of `Workspaces`. */
-const [NOTES, HOLDER, NAME] = ['.populi', 'execution', 'name']
+/** The state files of `Workspaces`. */
+const [STATE_FOLDER, HOLDER, NAME] = ['.populi', 'execution', 'name']
 /** In the folder of results. Without it, they are kept for the usual time. */
 const UNTIL = 'until'
 
@@ -28,8 +28,8 @@ export class KeptFiles {
     mkdirSync(this.folder, { recursive: true })
     const copies: KeptList['copies'] = []
     for (const id of namesIn(this.at('workspaces'))) {
-      const name = textOf(this.at('workspaces', id, NOTES, NAME))
-      const usedUnixMs = changedAt(this.at('workspaces', id, NOTES))
+      const name = textOf(this.at('workspaces', id, STATE_FOLDER, NAME))
+      const usedUnixMs = changedAt(this.at('workspaces', id, STATE_FOLDER))
       if (name === undefined || usedUnixMs === undefined) continue
       const isTaken = this.holderOf(id) !== undefined
       copies.push({ id, name, usedUnixMs, isTaken, ...(await sizeOnDisk(this.at('workspaces', id))) })
@@ -51,7 +51,9 @@ export class KeptFiles {
     for (const id of namesIn(this.at('copies')))
       if ((changedAt(this.at('copies', id)) ?? 0) < Date.now() - LIMITS.reusedRecordsKeptMs)
         rmSync(this.at('copies', id), { recursive: true })
-    for (const spare of namesIn(this.at('workspaces')).map((id) => this.at('workspaces', id, NOTES, 'spare')))
+    for (const spare of namesIn(this.at('workspaces')).map((id) =>
+      this.at('workspaces', id, STATE_FOLDER, 'spare'),
+    ))
       for (const file of namesIn(spare).map((name) => join(spare, name)))
         if (copiesMin > 0 || lstatSync(file).ctimeMs < Date.now() - LIMITS.reusedRecordsKeptMs) rmSync(file)
     const sent = new Set(tasks.map(folderNameOf))
@@ -87,7 +89,7 @@ export class KeptFiles {
   }
 
   private holderOf(id: string): string | undefined {
-    return textOf(this.at('workspaces', id, NOTES, HOLDER))
+    return textOf(this.at('workspaces', id, STATE_FOLDER, HOLDER))
   }
 
   /** Deleting a large folder takes a while, and nobody may use half of one meanwhile. */

@@ -29,8 +29,8 @@ import type { Workspace } from './workspaces.ts'
 
 const REPORT_MS = 1000
 const keyOf = ({ path, size }: FileEntry): string => `${size} ${path}`
-const spareOf = ({ note }: Workspace, entry: FileEntry): string =>
-  `${note('spare')}/${hashedName(keyOf(entry))}`
+const spareOf = ({ stateFile }: Workspace, entry: FileEntry): string =>
+  `${stateFile('spare')}/${hashedName(keyOf(entry))}`
 
 export const hasSpare = (workspace: Workspace, entry: FileEntry): boolean =>
   existsSync(spareOf(workspace, entry))
@@ -38,7 +38,7 @@ export const hasSpare = (workspace: Workspace, entry: FileEntry): boolean =>
 /** Moves a file out of `folder`. @returns false if it is still there. */
 export function keepSpare(workspace: Workspace, folder: string, entry: FileEntry): boolean {
   const move = (): boolean => {
-    mkdirSync(workspace.note('spare'), { recursive: true })
+    mkdirSync(workspace.stateFile('spare'), { recursive: true })
     renameSync(`${folder}/${entry.path}`, spareOf(workspace, entry))
     return true
   }
@@ -72,7 +72,7 @@ export class LocalContent {
           bytes: 0,
           bytesTotal: sizeOf(files.map(({ entry }) => entry)).bytes,
         })
-    const spares = [workspace, ...others].filter(({ note }) => existsSync(note('spare')))
+    const spares = [workspace, ...others].filter(({ stateFile }) => existsSync(stateFile('spare')))
     const loaded: WantedFile[] = []
     for (const file of files) {
       const { entry, present } = file
@@ -90,7 +90,8 @@ export class LocalContent {
         others.find(({ folder }) => fits(tryRead(() => statIfExists(`${folder}/${entry.path}`))))
       signal.throwIfAborted()
       if (spare) renameSync(spare, to)
-      const isLoaded = spare || (other && (await copyOut(other.folder, entry, workspace.note('part'), to)))
+      const isLoaded =
+        spare || (other && (await copyOut(other.folder, entry, workspace.stateFile('part'), to)))
       if (isLoaded && lstatSync(to).nlink === 1) chmodSync(to, 0o644)
       // A file that replaces another one must be newer than what was built from that.
       loaded.push(

@@ -12,8 +12,8 @@ const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
 export class Returned {
   private readonly files = new Map<string, PlacedFile>()
 
-  constructor({ note }: Workspace) {
-    for (const line of textOf(note('returned'))?.split('\n') ?? []) {
+  constructor({ stateFile }: Workspace) {
+    for (const line of textOf(stateFile('returned'))?.split('\n') ?? []) {
       // A full disk may have cut the line off.
       const [path, numbers] = tryRead(() => lineSchema.parse(JSON.parse(line))) ?? []
       if (path === undefined || numbers === undefined) continue
@@ -33,7 +33,7 @@ export class Returned {
 
 /** Moves results from `held` into the copy, where their names are free. @returns those that were moved. */
 export function returnResults(
-  { folder, note }: Workspace,
+  { folder, stateFile }: Workspace,
   held: string,
   files: readonly FileEntry[],
 ): FileEntry[] {
@@ -53,7 +53,7 @@ export function returnResults(
     }
   })
   try {
-    if (lines.length > 0) appendFileSync(note('returned'), `\n${lines.join('\n')}`)
+    if (lines.length > 0) appendFileSync(stateFile('returned'), `\n${lines.join('\n')}`)
   } catch (thrown) {
     // On a full disk, the next transfer compares them by their content.
     if (codeOf(thrown) === '') throw thrown

@@ -30,7 +30,7 @@ export function discardInterruptedSetup({ folder }: Workspace, before: Before): 
 }
 
 /** The setup runs again when a path in its file is missing. It lists all names, and those of the user do not count. */
-export function noteWhatSetupMade(
+export function recordWhatSetupMade(
   { folder }: Workspace,
   results: readonly Entry[],
   record: CopyRecord,

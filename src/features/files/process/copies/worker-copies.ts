@@ -34,7 +34,7 @@ import { fillCopy, keptIn, writeKept } from './fill.ts'
 import type { KeptFiles } from './kept-files.ts'
 import { keepSpare, LocalContent } from './local-content.ts'
 import { returnResults } from './returned.ts'
-import { discardInterruptedSetup, noteWhatSetupMade } from './setup-record.ts'
+import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
 import { type Workspace, Workspaces } from './workspaces.ts'
 
 /** Beside results: the place of the copy that they come from. */
@@ -74,13 +74,13 @@ export class WorkerCopies {
         },
         running,
       )
-      writeFileSync(workspace.note('filled'), '')
+      writeFileSync(workspace.stateFile('filled'), '')
       const isResumed = resumes && left && left.about?.basis === record.hash
       if (isResumed) await resume(workspace.folder, left, resumes.checkpoint)
-      rmSync(workspace.note('filling'))
+      rmSync(workspace.stateFile('filling'))
       const lost =
         'the files of the attempt before could not be put back, so this one has only its checkpoints'
-      return resumes && !isResumed ? { ...filled, notes: [...(filled.notes ?? []), lost] } : filled
+      return resumes && !isResumed ? { ...filled, notices: [...(filled.notices ?? []), lost] } : filled
     } catch (thrown) {
       // The next execution continues with what has arrived.
       this.dropRecord(workspace.place)
@@ -208,7 +208,7 @@ export class WorkerCopies {
 
   private stateOf(workspace: Workspace, focus?: Focus): { before: Before; about: About } {
     const record = this.recordOf(workspace)
-    const beganMs = statIfExists(workspace.note('filled'))?.mtimeMs
+    const beganMs = statIfExists(workspace.stateFile('filled'))?.mtimeMs
     const before = { ...keptIn(workspace), ...record.list(focus?.paths), beganMs, focus }
     return { before, about: { basis: record.hash, unseen: record.missing().map(({ path }) => path) } }
   }
@@ -223,7 +223,7 @@ export class WorkerCopies {
     const workspace = this.workspaceOf(execution)
     const folder = join(this.held.folderOf(execution), 'tree')
     // The last member that leaves a shared copy has the results of all.
-    if (existsSync(workspace.note('filling')) || this.workspaces.holders(workspace.place).length > 1)
+    if (existsSync(workspace.stateFile('filling')) || this.workspaces.holders(workspace.place).length > 1)
       return this.held.keep(execution, { folder, entries: [], deleted: [] })
     const { before, about } = this.stateOf(workspace, this.recordOf(workspace).focus())
     if (discardInterruptedSetup(workspace, before))
@@ -232,13 +232,13 @@ export class WorkerCopies {
     const left = stays.filter(({ because }) => because === 'leads_out' || because === 'too_deep')
     const { keep, kept } = keptIn(workspace)
     if (left.length > 0) writeKept(workspace, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
-    noteWhatSetupMade(workspace, entries, this.recordOf(workspace), before.beganMs)
-    writeFileSync(workspace.note('ended'), '')
+    recordWhatSetupMade(workspace, entries, this.recordOf(workspace), before.beganMs)
+    writeFileSync(workspace.stateFile('ended'), '')
     writeFileSync(join(this.held.folderOf(execution), PLACE), workspace.place)
     // A command that was killed may have been writing. After a power failure, only `alive` tells when that was.
     const completeUntilMs = hasExited
       ? Date.now() + LIMITS.checkpointSettledMs
-      : (statIfExists(workspace.note('alive'))?.mtimeMs ?? 0)
+      : (statIfExists(workspace.stateFile('alive'))?.mtimeMs ?? 0)
     const named = [...writtenBeside(workspace, before.beganMs), ...stays]
       .slice(0, LIMITS.placedNamesMax)
       .map((one) => ({ ...one, path: one.path.slice(0, LIMITS.fileNameBytesMax) }))

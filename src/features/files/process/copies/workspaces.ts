@@ -1,14 +1,14 @@
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
-import { OWN_FOLDER as NOTES } from '../../core/index.ts'
+import { OWN_FOLDER as STATE_FOLDER } from '../../core/index.ts'
 import { folderNameOf, namesIn, requireName, textOf, writeWhole } from '../disk.ts'
 
 export interface Workspace {
   /** The name of its place among all workspaces. */
   readonly place: string
   /** The path of a file that populi keeps beside the folder. */
-  readonly note: (
+  readonly stateFile: (
     name:
       | 'kept'
       | 'returned'
@@ -50,7 +50,7 @@ export class Workspaces {
   constructor(root: string) {
     this.root = root
     for (const place of namesIn(root))
-      for (const execution of this.note(place, 'execution')?.split('\n') ?? [])
+      for (const execution of this.stateFile(place, 'execution')?.split('\n') ?? [])
         this.taken.set(execution, place)
   }
 
@@ -65,25 +65,25 @@ export class Workspaces {
         max,
       })
     const root = join(this.root, place)
-    mkdirSync(join(root, NOTES), { recursive: true })
-    const before = this.note(place, 'name')
+    mkdirSync(join(root, STATE_FOLDER), { recursive: true })
+    const before = this.stateFile(place, 'name')
     const folder = join(root, requireName(name))
     if (before !== undefined && before !== name) renameSync(join(root, before), folder)
     mkdirSync(folder, { recursive: true })
-    if (before !== name) writeFileSync(join(root, NOTES, 'name'), name)
+    if (before !== name) writeFileSync(join(root, STATE_FOLDER, 'name'), name)
     // Whatever lies there is no result of this execution, also after a crash at this point.
-    writeFileSync(join(root, NOTES, 'filling'), '')
+    writeFileSync(join(root, STATE_FOLDER, 'filling'), '')
     this.join(place, execution)
     return workspaceAt(root, name)
   }
 
   join(place: string, execution: string): void {
     writeWhole(
-      join(this.root, place, NOTES, 'execution'),
+      join(this.root, place, STATE_FOLDER, 'execution'),
       [...new Set([...this.holders(place), execution])].join('\n'),
     )
     this.taken.set(execution, place)
-    rmSync(join(this.root, place, NOTES, 'last'), { force: true })
+    rmSync(join(this.root, place, STATE_FOLDER, 'last'), { force: true })
   }
 
   /** The workspace that belongs to an execution. */
@@ -93,7 +93,7 @@ export class Workspaces {
 
   /** The copy of a folder that an execution has had, unless another one has had it since. */
   lastOf(id: string, execution: string): Workspace | undefined {
-    return this.at(this.placesOf(id).find((one) => this.note(one, 'last') === execution))
+    return this.at(this.placesOf(id).find((one) => this.stateFile(one, 'last') === execution))
   }
 
   isCopyOf(place: string, id: string): boolean {
@@ -114,7 +114,7 @@ export class Workspaces {
   }
 
   at(place: string | undefined): Workspace | undefined {
-    const name = place && this.note(place, 'name')
+    const name = place && this.stateFile(place, 'name')
     return place && name ? workspaceAt(join(this.root, place), name) : undefined
   }
 
@@ -123,11 +123,11 @@ export class Workspaces {
     const place = this.taken.get(execution)
     if (place === undefined) return
     const [file, others] = [
-      join(this.root, place, NOTES, 'execution'),
+      join(this.root, place, STATE_FOLDER, 'execution'),
       this.holders(place).filter((one) => one !== execution),
     ]
     if (others.length > 0) writeWhole(file, others.join('\n'))
-    else if (existsSync(file)) renameSync(file, join(this.root, place, NOTES, 'last'))
+    else if (existsSync(file)) renameSync(file, join(this.root, place, STATE_FOLDER, 'last'))
     this.taken.delete(execution)
   }
 
@@ -138,14 +138,14 @@ export class Workspaces {
     )
   }
 
-  private note(place: string, what: 'execution' | 'name' | 'last'): string | undefined {
-    return textOf(join(this.root, place, NOTES, what))
+  private stateFile(place: string, what: 'execution' | 'name' | 'last'): string | undefined {
+    return textOf(join(this.root, place, STATE_FOLDER, what))
   }
 }
 
 const workspaceAt = (root: string, name: string): Workspace => ({
   place: basename(root),
-  note: (note) => join(root, NOTES, note),
+  stateFile: (stateFile) => join(root, STATE_FOLDER, stateFile),
   folder: join(root, name),
-  record: join(root, NOTES, 'placed'),
+  record: join(root, STATE_FOLDER, 'placed'),
 })

@@ -107,7 +107,7 @@ export class KeeperCopies {
     const placed = upload.end(entries)
     // They reach workers as they would from the user's machine: only those that have them already.
     const large = new Map(placed.filter(isOptional).map(({ path }) => [path, NO_STAMPS]))
-    this.results.note(folder, large, { task: 0, node: '' })
+    this.results.track(folder, large, { task: 0, node: '' })
     const uploaded = entries.filter((entry) => !isOptional(entry)).map(({ path }) => path)
     this.served.delete(copy)
     this.write(copy, { name, agreed, uploaded, git: told.about?.git })
@@ -139,7 +139,7 @@ export class KeeperCopies {
   }
 
   /** Without effect when another tree was served since. The owner then gets these results again. */
-  noteDownloaded({ copy, hash }: Request<'noteDownloaded'>): null {
+  recordDownloaded({ copy, hash }: Request<'recordDownloaded'>): null {
     const [served, base] = [this.served.get(copy), this.read(copy)]
     if (base !== undefined && served?.tree.hash === hash) this.write(copy, { ...base, agreed: served.agreed })
     this.served.delete(copy)
@@ -235,7 +235,7 @@ class Upload implements Merge {
   private readonly wanted: readonly string[]
   private readonly written = new Set<string>()
   /** The paths that the user has changed, and the folders above them. */
-  private hasNews: ReadonlySet<string> = new Set()
+  private hasUpdate: ReadonlySet<string> = new Set()
 
   constructor(folder: string, agreed: Base['agreed'], spared: readonly string[], wanted: readonly string[]) {
     this.folder = folder
@@ -259,12 +259,12 @@ class Upload implements Merge {
       else if (!this.hasChanged(path)) rmSync(location)
       this.agreed.delete(path)
     }
-    const news = entries.filter((entry) => !this.isAgreed(entry)).map(({ path }) => path)
-    this.hasNews = new Set([...news, ...foldersAbove(news)])
+    const updates = entries.filter((entry) => !this.isAgreed(entry)).map(({ path }) => path)
+    this.hasUpdate = new Set([...updates, ...foldersAbove(updates)])
     // A result of another kind is in the way of what the user has changed.
     for (const { path, kind } of entries) {
-      const here = this.hasNews.has(path) ? statIfExists(join(this.folder, path)) : undefined
-      if (here !== undefined && here.isDirectory() !== (kind === 'folder')) this.moveAside(path)
+      const here = this.hasUpdate.has(path) ? statIfExists(join(this.folder, path)) : undefined
+      if (here !== undefined && here.isDirectory() !== (kind === 'folder')) this.moveAway(path)
     }
   }
 
@@ -279,7 +279,7 @@ class Upload implements Merge {
     if (entry.kind === 'link') return before?.target === entry.target && this.hasChanged(entry.path)
     // A task has deleted or replaced the folder.
     if (entry.kind === 'folder')
-      return before !== undefined && here?.isDirectory() !== true && !this.hasNews.has(entry.path)
+      return before !== undefined && here?.isDirectory() !== true && !this.hasUpdate.has(entry.path)
     if (before && isSameVersion(before, entry) && (before.isResult || this.hasChanged(entry.path)))
       return true
     // The owner has this result, and its acknowledgement was lost.
@@ -291,10 +291,10 @@ class Upload implements Merge {
   beforePut({ path, kind }: Entry, isSame: boolean): void {
     this.written.add(path)
     const location = join(this.folder, path)
-    if (kind !== 'folder' && !isSame && statIfExists(location) && this.hasChanged(path)) this.moveAside(path)
+    if (kind !== 'folder' && !isSame && statIfExists(location) && this.hasChanged(path)) this.moveAway(path)
   }
 
-  private moveAside(path: string): void {
+  private moveAway(path: string): void {
     const location = join(this.folder, path)
     for (let count = 1; ; count++) {
       const beside = join(this.folder, parentOf(path), conflictName(nameOf(path), KEEPER_LABEL, count))

@@ -125,12 +125,12 @@ export class Downloads {
   }
 
   /** @param entries the tree that was copied. */
-  noteCopied({ task, folder, to }: Request<'noteCopied'>, entries: readonly Entry[]): null {
+  recordCopied({ task, folder, to }: Request<'recordCopied'>, entries: readonly Entry[]): null {
     const root = relative(folder, to)
     const files = entries.filter(({ kind }) => kind === 'file')
     const paths =
       statIfExists(to)?.isDirectory() === true ? files.map(({ path }) => join(root, path)) : [root]
-    this.store.placed.note(folder, new Map(paths.map((path) => [path, NO_STAMPS])), {
+    this.store.placed.track(folder, new Map(paths.map((path) => [path, NO_STAMPS])), {
       task: -Number(task),
       node: '',
     })
@@ -299,9 +299,9 @@ export class Downloads {
       ].slice(0, LIMITS.namedPathsMax)
       return { ...home, beside, ...(merged.length > 0 && { merged: merged.slice(0, LIMITS.placedNamesMax) }) }
     } finally {
-      this.store.placed.note(folder, placed, { task: (isInterim ? own : Number(task)) || 0, node })
+      this.store.placed.track(folder, placed, { task: (isInterim ? own : Number(task)) || 0, node })
       // A text with lines of others is never replaced as a version of one task.
-      if (joint.size > 0) this.store.placed.note(folder, joint, { task: Number(task) || 0, node })
+      if (joint.size > 0) this.store.placed.track(folder, joint, { task: Number(task) || 0, node })
     }
   }
 }

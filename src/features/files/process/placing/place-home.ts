@@ -1,6 +1,6 @@
 import { readdirSync, rmdirSync } from 'node:fs'
 import { posix } from 'node:path'
-import { CodedError, fileTrouble, LIMITS } from '../../../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import {
   byPath,
   type Entry,
@@ -79,7 +79,7 @@ class Placement {
     this.placer.end()
     if (this.failure === undefined) return { ...this.home, names: this.largest() }
     const { path, cause } = this.failure
-    const details = { path: posix.join(folder, path), reason: fileTrouble(cause) }
+    const details = { path: posix.join(folder, path), reason: describeFileError(cause) }
     throw new CodedError('files.not_placed', details, { cause })
   }
 
@@ -117,7 +117,7 @@ class Placement {
         : this.placer.place(`${this.request.staging}/${entry.path}`, accepted),
     )
     if (as === entry.path) this.request.onPlaced?.(entry)
-    if (as !== path) this.noteBeside(entry, path, as)
+    if (as !== path) this.recordBeside(entry, path, as)
     if (entry.kind === 'folder') this.folders.set(entry.path, as)
     else {
       const bytes = entry.kind === 'file' ? entry.size : 0
@@ -132,7 +132,7 @@ class Placement {
   }
 
   /** A file that steers populi is always named, so that many conflicts cannot hide it. */
-  private noteBeside({ kind }: Entry, path: string, as: string): void {
+  private recordBeside({ kind }: Entry, path: string, as: string): void {
     const { home } = this
     const steers = isSteeringName(nameOf(path))
     const isUnseen = !this.request.sent.has(path) && this.placer.stat(path) !== undefined

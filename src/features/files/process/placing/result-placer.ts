@@ -71,12 +71,12 @@ export class ResultPlacer {
     const here = this.stat(path)
     if (here === undefined || here.isDirectory()) return true
     if (!this.isAsSent(path)) return false
-    const aside = this.asideFor(path, 0)
-    this.moves.makeFolder(posix.dirname(aside))
-    this.moves.move(this.at(path), aside)
-    const isUseless = this.mayGo(aside, path)
-    if (isUseless) this.moves.remove(aside)
-    else this.settle(aside, path)
+    const moved = this.archivePathFor(path, 0)
+    this.moves.makeFolder(posix.dirname(moved))
+    this.moves.move(this.at(path), moved)
+    const isUseless = this.mayGo(moved, path)
+    if (isUseless) this.moves.remove(moved)
+    else this.settle(moved, path)
     return isUseless
   }
 
@@ -103,13 +103,13 @@ export class ResultPlacer {
     const inode = left.get(key)
     if (inode === undefined) return undefined
     left.delete(key)
-    const aside = `${shelf}/${key}-${inode}`
-    if (lstatSync(aside).ino === Number(inode)) return this.settle(aside, path)
-    if (this.mayGo(aside, path)) this.moves.remove(aside)
+    const moved = `${shelf}/${key}-${inode}`
+    if (lstatSync(moved).ino === Number(inode)) return this.settle(moved, path)
+    if (this.mayGo(moved, path)) this.moves.remove(moved)
     else {
       // It is a version of the user, which should not have lost its place.
-      if (this.stat(path) !== undefined) this.moves.exchange(aside, this.at(path))
-      return this.settle(aside, path)
+      if (this.stat(path) !== undefined) this.moves.exchange(moved, this.at(path))
+      return this.settle(moved, path)
     }
     return undefined
   }
@@ -161,37 +161,37 @@ export class ResultPlacer {
   private replace(result: string, path: string, here: Stats, statAtMs: number): boolean {
     const own = lstatSync(result)
     if (here.isFile() && own.isFile()) keepPermissions(result, own.mode, here.mode)
-    const aside = this.asideFor(path, own.ino)
-    this.moves.makeFolder(posix.dirname(aside))
-    this.moves.move(result, aside)
-    if (!this.moves.exchange(aside, this.at(path))) {
+    const moved = this.archivePathFor(path, own.ino)
+    this.moves.makeFolder(posix.dirname(moved))
+    this.moves.move(result, moved)
+    if (!this.moves.exchange(moved, this.at(path))) {
       const now = this.stat(path)
       const isSame =
         now !== undefined && now.ctimeMs === here.ctimeMs && now.ino === here.ino && now.size === here.size
-      this.moves.move(aside, isSame ? this.at(path) : result)
+      this.moves.move(moved, isSame ? this.at(path) : result)
       return isSame
     }
-    const isUseless = isUntouched(here, statAtMs, lstatSync(aside)) || this.mayGo(aside, path)
-    if (isUseless) this.moves.remove(aside)
+    const isUseless = isUntouched(here, statAtMs, lstatSync(moved)) || this.mayGo(moved, path)
+    if (isUseless) this.moves.remove(moved)
     else {
-      this.moves.exchange(aside, this.at(path))
-      this.moves.move(aside, result)
+      this.moves.exchange(moved, this.at(path))
+      this.moves.move(moved, result)
     }
     return isUseless
   }
 
   /** Whether a version that came out of the folder is as it was sent, or is contained in the one that has its place. */
-  private mayGo(aside: string, path: string): boolean {
-    if (this.isAsSent(path, aside)) return true
-    const relation = this.stat(path) && relationOf(aside, this.at(path))
+  private mayGo(moved: string, path: string): boolean {
+    if (this.isAsSent(path, moved)) return true
+    const relation = this.stat(path) && relationOf(moved, this.at(path))
     return (
-      relation === 'same' || (relation === 'beginning_of_result' && this.mayHaveGrown(path, lstatSync(aside)))
+      relation === 'same' || (relation === 'beginning_of_result' && this.mayHaveGrown(path, lstatSync(moved)))
     )
   }
 
-  private isAsSent(path: string, aside?: string): boolean {
-    const options = { roots: this.roots, isMoved: aside !== undefined }
-    return isAsSent(aside ?? this.at(path), path, this.init.sent.get(path), options)
+  private isAsSent(path: string, moved?: string): boolean {
+    const options = { roots: this.roots, isMoved: moved !== undefined }
+    return isAsSent(moved ?? this.at(path), path, this.init.sent.get(path), options)
   }
 
   /** Copies a result for a folder on another disk, such as one that a symbolic link leads to. */
@@ -207,13 +207,13 @@ export class ResultPlacer {
       copyFileSync(result, copy)
       utimesSync(copy, mtime, mtime)
     }
-    const near = this.asideFor(path, lstatSync(copy).ino)
+    const near = this.archivePathFor(path, lstatSync(copy).ino)
     this.moves.move(copy, near)
     this.moves.remove(result)
     return near
   }
 
-  private asideFor(path: string, inode: number): string {
+  private archivePathFor(path: string, inode: number): string {
     return `${this.shelfOf(posix.dirname(path))}/${keyOf(path)}-${inode}`
   }
 

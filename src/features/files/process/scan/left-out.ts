@@ -23,16 +23,16 @@ export class LeftOutTally {
     const group = this.groups.get(key) ?? { told, paths: [], count: 0 }
     this.groups.set(key, group)
     group.count++
-    if (group.paths.length < LIMITS.leftOutLooksMax) group.paths.push(path)
+    if (group.paths.length < LIMITS.leftOutScansMax) group.paths.push(path)
   }
 
   list(folder: string): LeftOut[] {
-    let statsLeft: number = LIMITS.leftOutLooksTotalMax
+    let statsLeft: number = LIMITS.leftOutScansTotalMax
     return [...this.groups.values()].flatMap(({ told, paths, count }) => {
       const isTogether = count > LISTED_SINGLY_MAX
       const parts = isTogether ? [paths] : paths.map((path) => [path])
       return parts.map((part) => {
-        const size = new Size(Math.min(statsLeft, LIMITS.leftOutLooksMax))
+        const size = new Size(Math.min(statsLeft, LIMITS.leftOutScansMax))
         for (const path of part) size.add(`${folder}/${path}`)
         statsLeft -= size.stats
         const isKnown = !size.isCut && part.length === (isTogether ? count : 1)

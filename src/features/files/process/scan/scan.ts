@@ -1,6 +1,6 @@
 import { type Dirent, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { posix } from 'node:path'
-import { CodedError, fileTrouble, LIMITS } from '../../../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import {
   CACHE_TAG,
   type Entry,
@@ -102,7 +102,7 @@ class FolderScan {
       this.roots = [folder, realpathSync(folder)]
       readdirSync(folder)
     } catch (cause) {
-      throw new CodedError('files.no_folder', { path: folder, reason: fileTrouble(cause) }, { cause })
+      throw new CodedError('files.no_folder', { path: folder, reason: describeFileError(cause) }, { cause })
     }
     if (isNodeFolder(readdirSync(folder)))
       throw new CodedError('files.no_folder', { path: folder, reason: 'it is the data directory of a node' })

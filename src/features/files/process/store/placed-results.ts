@@ -55,7 +55,7 @@ export class PlacedResults {
   }
 
   /** Call it directly after these results were placed or deleted. @param placed their paths, with their stamps at the worker. */
-  note(folder: string, placed: ReadonlyMap<string, Stamps>, by: Pick<PlacedResult, 'task' | 'node'>): void {
+  track(folder: string, placed: ReadonlyMap<string, Stamps>, by: Pick<PlacedResult, 'task' | 'node'>): void {
     const results = Array.from(placed, ([path, origin]): [string, PlacedResult] => {
       const now = statIfExists(join(folder, path))
       return [

@@ -47,7 +47,7 @@ export class Snapshots {
   }
 
   /** @param known what git would say, for a folder that it cannot be asked about. */
-  async look(request: ScanRequest, known?: GitAnswer): Promise<ScanSummary> {
+  async scan(request: ScanRequest, known?: GitAnswer): Promise<ScanSummary> {
     const { store } = this
     const { task, folder, also, alsoIfThere, keep = [], after = [] } = request
     if (request.snapshot !== undefined) return summarize(store.renew(request.snapshot), request)

@@ -37,7 +37,7 @@ export class Staging {
     return this.trees.find(this.id)
   }
 
-  /** Notes that everything has arrived, so that it need not be asked for again. */
+  /** Records that everything has arrived, so that it need not be asked for again. */
   finish({ placed, deleted, about }: Told): KeptTree {
     return this.trees.keep(this.id, {
       folder: this.folder,

@@ -30,7 +30,7 @@ interface OpenCall {
 /** OpenAI's dialect links a result to its call by an id. Most clients of ollama give only the tool's name, or the order. */
 export function openAiMessages(messages: readonly Message[]): readonly object[] {
   let ids = 0
-  // The templates of Mistral demand nine letters or digits.
+  // The templates of Mistral require nine letters or digits.
   const newId = (): string => `call${String(++ids).padStart(5, '0')}`
   let open: OpenCall[] = []
   return messages.map((message) => {

@@ -50,7 +50,7 @@ interface Piece {
 
 const nothing = (): Piece => ({ content: '', thinking: '', logprobs: [] })
 
-/** Some clients demand a `context`. A client that sends this one back is refused, instead of losing its conversation. */
+/** Some clients require a `context`. A client that sends this one back is refused, instead of losing its conversation. */
 const NO_CONTEXT = [0]
 
 export class TextAnswer implements AnswerTranslator {
@@ -76,7 +76,7 @@ export class TextAnswer implements AnswerTranslator {
     const isEcho = first?.message != null && written.startsWith(this.init.prefill)
     const content = isEcho ? written.slice(this.init.prefill.length) : written
     const thinking = said?.reasoning_content || said?.reasoning || ''
-    this.noteMetrics(part)
+    this.recordMetrics(part)
     this.finishReason = first?.finish_reason || part.stop_type || this.finishReason
     for (const piece of said?.tool_calls ?? []) this.calls.add(piece)
     if (first?.message == null && (content || thinking || said?.tool_calls)) {
@@ -102,7 +102,7 @@ export class TextAnswer implements AnswerTranslator {
     return callsLine + this.flush(now, last)
   }
 
-  private noteMetrics({ usage, timings, tokens_evaluated, tokens_predicted }: Part): void {
+  private recordMetrics({ usage, timings, tokens_evaluated, tokens_predicted }: Part): void {
     if (usage) this.usage = usage
     else if (tokens_predicted)
       this.usage = { prompt_tokens: tokens_evaluated, completion_tokens: tokens_predicted }

@@ -23,14 +23,14 @@ export function createCopies(
   shared: ModelsContext,
   own: Pick<CopyContext, 'readConfig' | 'isSharing' | 'onReceived'>,
 ): ModelCopies {
-  const { book, node, config, control } = host
+  const { registry, node, config, control } = host
   const scheduler = new EndingScheduler(host.scheduler)
   const context: CopyContext = {
     ...{ ...shared, ...own, scheduler, remote: config.remote },
     files: () => present(host.use(filesFeature), 'the feature files').transfers,
     isTooOld: (peer) => node.features.lacks(peer, 'model_copies'),
-    names: () => book.names(),
-    peerOf: (name) => book.peerOf(name),
+    names: () => registry.names(),
+    peerOf: (name) => registry.peerOf(name),
   }
   const ends = [new SentModels(context), new ReceivedModels(context)]
   const command = new CopyCommand(context)

@@ -4,7 +4,7 @@ import { access, constants, readdir, readFile, stat } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { z } from 'zod'
-import { CodedError, commandLine, fileTrouble, LIMITS } from '../../../../base/index.ts'
+import { CodedError, commandLine, describeFileError, LIMITS } from '../../../../base/index.ts'
 import { hostAndPort } from '../../../../base/values/index.ts'
 import { listeningPorts, pathSeenBy, pidWith } from '../../../../os/index.ts'
 import { modelKey } from '../../http/index.ts'
@@ -116,7 +116,7 @@ class Store {
 
   /** Folders behind a closed one cannot be examined, so the command opens them all. It needs no new login, unlike a group. */
   private async fail(path: string, cause: unknown): Promise<never> {
-    if (Object(cause).code !== 'EACCES') throw this.unreadable(path, fileTrouble(cause))
+    if (Object(cause).code !== 'EACCES') throw this.unreadable(path, describeFileError(cause))
     const closed: string[] = []
     for (let folder = dirname(path); folder !== dirname(folder); folder = dirname(folder))
       await access(folder, constants.X_OK).catch(() => closed.unshift(folder))

@@ -138,7 +138,7 @@ export class Ollama {
     return this.send('POST', '/api/create', body, Number.POSITIVE_INFINITY)
   }
 
-  /** No route deletes a blob, but the deletion of a model takes along those that no other model uses. */
+  /** No route deletes a blob, but the deletion of a model also deletes those that no other model uses. */
   async discard(blobs: readonly ModelBlob[]): Promise<void> {
     const model = `populi-discarded-${randomBytes(4).toString('hex')}`
     await this.create(model, { blobs: blobs.map((blob) => ({ ...blob, isAdapter: false })), fields: {} })

@@ -45,7 +45,7 @@ export function startContextOf({ control, core, node, network, hooks, meter, con
         ?.list()
         .find((guest) => guest !== asker),
     taskOf: (submitter, taskId) => {
-      const attempt = [...node.worker.book.live].find(
+      const attempt = [...node.worker.attemptTable.live].find(
         ({ task }) => task.submitter === submitter && String(task.record.taskId) === taskId,
       )
       return attempt && { end: () => attempt.shutDown('submitter-lost') }

@@ -18,7 +18,7 @@ export interface HelperPlace {
   readonly node: Pick<Candidate, 'peer' | 'nodeId'>
   readonly port: number
   readonly request: RunRequest
-  /** Notes that the helper has not worked on this machine. @returns whether another one is still untried. */
+  /** Records that the helper has not worked on this machine. @returns whether another one is still untried. */
   avoid(): boolean
 }
 

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdir, readdir, rename, rmdir, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
-import { CodedError, fileTrouble, MiB, sizeText } from '../../../../base/index.ts'
+import { CodedError, describeFileError, MiB, sizeText } from '../../../../base/index.ts'
 import type { CopyNotice } from '../../../files/spec.ts'
 import type { RemoteFile } from '../../start-table.ts'
 import type { Run } from './run.ts'
@@ -60,7 +60,7 @@ async function fetchTo(run: Run, file: RemoteFile, path: string): Promise<void> 
     const { message: why, hint: next } =
       thrown instanceof CodedError
         ? thrown
-        : { message: fileTrouble(thrown), hint: `check that the node may write to ${dirname(path)}` }
+        : { message: describeFileError(thrown), hint: `check that the node may write to ${dirname(path)}` }
     throw new CodedError('models.not_fetched', { model: run.model, node: self, source, why, next })
   } finally {
     await rmdir(staging).catch(() => undefined)

@@ -6,7 +6,7 @@
 import { homedir } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, MiB, type Resources, type TaskId, toCodedError } from '../../../../base/index.ts'
-import { obstacleOf } from '../../../../membership/index.ts'
+import { blockerOf } from '../../../../membership/index.ts'
 import type { StopTimer } from '../../../../node/index.ts'
 import { type Cancel, freePort, ModelServer, type ServerModel } from '../../http/index.ts'
 import { commandWith, type StartedModel, withHome } from '../../start-table.ts'
@@ -76,7 +76,7 @@ export class StartedServer extends OwnServer {
 
   /** A task without GPUs sees none, so the server gets one unless its settings say otherwise. */
   override get task(): { readonly id: TaskId | undefined; readonly needs: Resources } {
-    const usable = this.context.gpus.inventory.filter(({ trouble }) => trouble !== 'gpu_no_access')
+    const usable = this.context.gpus.inventory.filter(({ problem }) => problem !== 'gpu_no_access')
     const { minVramMib, gpus = minVramMib !== undefined || usable.length > 0 ? 1 : 0 } = this.model
     // The command is made for this machine, so the other kinds of the mesh do not matter.
     const hasOnlyAmd = usable.length > 0 && usable.every(({ kind }) => kind === 'amd')
@@ -188,10 +188,10 @@ export class StartedServer extends OwnServer {
 
   /** Resolves when nothing of the server is left on this machine. Never rejects. */
   private async execute(run: Run): Promise<void> {
-    const { scheduler, standing, transport } = this.context
+    const { scheduler, adminState, transport } = this.context
     // A drain waits for every task of the machine.
     const stopChecks = scheduler.every(ORDERS_CHECK_MS, () => {
-      if (obstacleOf(standing(transport.self)) !== undefined) void run.leave()
+      if (blockerOf(adminState(transport.self)) !== undefined) void run.leave()
     })
     let client: ModelServer | undefined
     try {

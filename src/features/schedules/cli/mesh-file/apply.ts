@@ -32,7 +32,7 @@ export async function apply(
   const changes = await changesFor(cli.clientOf(SCHEDULE_CALLS), wanted, prune)
   const schedules = changes.map(differenceOf)
   if (!cli.json)
-    await cli.io.stdout.write(schedules.map((one) => renderDifference(one, cli.look.paint)).join(''))
+    await cli.io.stdout.write(schedules.map((one) => renderDifference(one, cli.display.paint)).join(''))
   for (const change of changes) {
     if (!('wanted' in change)) continue
     const { name, settings, paused } = change.wanted

@@ -2,7 +2,7 @@
 
 import { lstatSync, mkdirSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { CodedError, fileTrouble, hasLimits, toCodedError } from '../../../../base/index.ts'
+import { CodedError, describeFileError, hasLimits, toCodedError } from '../../../../base/index.ts'
 import { type Cli, DEV_PROFILE, devDataDirectory, logOf } from '../../../../cli/index.ts'
 import { printable } from '../../../../cli/render/index.ts'
 import { type ConfigFlags, replaceFile, SETTINGS, settingsToKeep } from '../../../../node/config/index.ts'
@@ -64,7 +64,7 @@ function prepareFolder(
     }
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
-    throw new CodedError('store.write_failed', { path: dataDir, reason: fileTrouble(cause) }, { cause })
+    throw new CodedError('store.write_failed', { path: dataDir, reason: describeFileError(cause) }, { cause })
   }
   return Object.fromEntries(paths)
 }

@@ -1,6 +1,6 @@
 /** One table of `mesh.toml`. Its errors name the line. */
 
-import { CodedError, fileTrouble, LIMITS } from '../../../../base/index.ts'
+import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import { nearest, type ValueKind, valueFrom } from '../../../../base/values/index.ts'
 import { OptionValues } from '../../../../cli/index.ts'
 import { lineOfKey, parseToml, readTextFile } from '../../../../node/text-files/index.ts'
@@ -73,6 +73,6 @@ function textOf(path: string): string {
     return readTextFile(path, LIMITS.writtenFileBytesMax)
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
-    throw new CodedError('apply.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+    throw new CodedError('apply.unreadable', { path, reason: describeFileError(cause) }, { cause })
   }
 }

@@ -32,7 +32,7 @@ async function sourceFor(model: string, machines: Readonly<Record<string, Machin
     },
     transport: { self: 'laptop', canReach: () => true },
     remote: { remoteExecute: true, leaseGating: true },
-    standing: (peer: string) => ({ isQuarantined: all[peer]?.isQuarantined }),
+    adminState: (peer: string) => ({ isQuarantined: all[peer]?.isQuarantined }),
     readConfig: () => ({ servers: [], start: [] }),
     contacted: async () => undefined,
     isTooOld: (peer: string) => all[peer]?.isOld === true,

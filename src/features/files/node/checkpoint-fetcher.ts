@@ -1,0 +1,137 @@
+/**
+ * Downloads the checkpoints of running tasks to their submitter, so that the next attempt resumes where a lost one
+ * stopped. The submitter polls for them, so it catches up after a sleep. It polls only the worker of the newest
+ * attempt: a lost worker that still writes cannot overwrite its successor's files. Before a new attempt starts, the
+ * previous worker is polled once more, because it may have kept working while this machine slept.
+ */
+
+import { type Clock, type Logger, type PeerId, toCodedError } from '../../../base/index.ts'
+import type { Scheduler, StopTimer } from '../../../node/index.ts'
+import { type Attempt, filesOf, type SubmitterEvent, type TaskRecord } from '../../../task/index.ts'
+import type { FilesClient } from '../process/index.ts'
+import { askForFiles, type FileLinks, releaseFiles } from './file-links.ts'
+import { CHECKPOINTS, type TreeRequest } from './messages.ts'
+import { resultsIdOf } from './results-id.ts'
+
+const POLL_EVERY_MS = 5000
+const ANSWER_TIMEOUT_MS = 15_000
+
+interface CheckpointFetcherInit extends FileLinks {
+  readonly client: FilesClient
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  readonly clock: Pick<Clock, 'wall'>
+  readonly lacksLiveResults: (peer: PeerId) => boolean
+  readonly unfinished: () => Iterable<{
+    readonly task: { readonly record: TaskRecord }
+    handle(event: SubmitterEvent): void
+  }>
+}
+
+type Asked = Pick<Attempt, 'peer' | 'number' | 'leaseId' | 'serial'>
+
+export class CheckpointFetcher {
+  private readonly init: CheckpointFetcherInit
+  /** By task: the stamp of each checkpoint that has come from a worker of version 0.2. */
+  private readonly kept = new Map<string, Map<string, string>>()
+  /** One transfer at a time for each task. */
+  private readonly busy = new Map<string, Promise<void>>()
+  private readonly stopPolling: StopTimer
+
+  constructor(init: CheckpointFetcherInit) {
+    this.init = init
+    this.stopPolling = init.scheduler.every(POLL_EVERY_MS, () => this.poll())
+  }
+
+  stop(): void {
+    this.stopPolling()
+  }
+
+  /** Fetches what the last attempt that has ended had completed, if its worker is there. */
+  readonly catchUp = async (record: TaskRecord): Promise<void> => {
+    const { taskId, earlier = [], folder } = record
+    while (this.busy.has(taskId)) await this.busy.get(taskId)
+    const last = earlier.findLast(({ outcome }) => outcome?.files !== undefined)
+    const isNewest = last !== undefined && last.number >= (folder?.checkpoint?.attempt ?? 0)
+    if (isNewest && !this.init.lacksLiveResults(last.peer)) await this.fetch(record, last)
+  }
+
+  private poll(): void {
+    const running = new Set<string>()
+    for (const { task } of this.init.unfinished()) {
+      const { record } = task
+      if (filesOf(record.work)?.checkpoint === undefined) continue
+      running.add(record.taskId)
+      const { state, attempt, taskId } = record
+      if (state === 'running' && attempt !== undefined && !this.busy.has(taskId))
+        void this.fetch(record, attempt)
+    }
+    for (const task of this.kept.keys()) if (!running.has(task)) this.kept.delete(task)
+  }
+
+  private async fetch(record: TaskRecord, attempt: Asked): Promise<void> {
+    const { taskId } = record
+    const { transport, logger } = this.init
+    if (attempt.peer !== transport.self && !transport.isConnected(attempt.peer)) return
+    const fetching = this.fetchNew(record, attempt)
+      .catch((thrown: unknown) =>
+        logger.info({ err: toCodedError(thrown), task: taskId }, 'a checkpoint could not be fetched yet'),
+      )
+      .finally(() => this.busy.delete(taskId))
+    this.busy.set(taskId, fetching)
+    await fetching
+  }
+
+  private async fetchNew(record: TaskRecord, attempt: Asked): Promise<void> {
+    const { taskId: task, work } = record
+    const { peer, number = 0 } = attempt
+    const { clock, lacksLiveResults, unfinished } = this.init
+    const below = filesOf(work)?.checkpoint ?? ''
+    const execution = resultsIdOf(record, attempt)
+    const newest = lacksLiveResults(peer)
+      ? await this.fetchByName(task, peer, execution)
+      : await this.sync(task, peer, { kind: 'complete', execution, below })
+    if (!newest) return
+    const checkpoint = { path: `${below}/${newest}`, atUnixMs: clock.wall(), attempt: number }
+    for (const one of unfinished())
+      if (one.task.record.taskId === task) one.handle({ type: 'folder-noted', change: { checkpoint } })
+  }
+
+  private async sync(task: string, peer: PeerId, tree: TreeRequest): Promise<string | null> {
+    const from = await askForFiles(this.init, peer, tree)
+    return await this.init.client
+      .call('syncCheckpoints', { task, from })
+      .finally(() => releaseFiles(this.init, peer, tree))
+  }
+
+  private async fetchByName(task: string, peer: PeerId, execution: string): Promise<string | undefined> {
+    const { client, rpc } = this.init
+    let newest: string | undefined
+    const { settled } = await rpc.request(peer, CHECKPOINTS, { execution }, ANSWER_TIMEOUT_MS)
+    const kept = this.kept.get(task) ?? new Map<string, string>()
+    this.kept.set(task, kept)
+    for (const { name, stamp } of settled) {
+      const known = `${execution} ${stamp}`
+      if (kept.get(name) === known) continue
+      const tree = { kind: 'checkpoint', execution, name } as const
+      const from = await askForFiles(this.init, peer, tree)
+      await client
+        .call('keepCheckpoint', { task, name, from })
+        .finally(() => releaseFiles(this.init, peer, tree))
+      kept.set(name, known)
+      newest = name
+    }
+    return newest
+  }
+}
+
+/** Answers submitters of version 0.2. @param folderOf where the execution has its checkpoints. */
+export function serveCheckpoints(
+  { rpc, client }: Pick<CheckpointFetcherInit, 'rpc' | 'client'>,
+  folderOf: (execution: string) => string | undefined,
+): void {
+  rpc.handle(CHECKPOINTS, async ({ execution }) => {
+    const folder = folderOf(execution)
+    return { settled: folder === undefined ? [] : await client.call('settled', { folder }) }
+  })
+}

@@ -1,0 +1,92 @@
+/** The statistics of a stage. They are accumulated per ended task and event, because the journal of a busy node drops those within a week. */
+
+import { z } from 'zod'
+import { LIMITS, type NodeId } from '../../../base/index.ts'
+import { list, type NodeEvent, number, optional, text } from '../../../node/control/index.ts'
+import { cancelLatencyMs, type TaskChange, type TaskRecord } from '../../../task/index.ts'
+import { tallySchema } from '../spec.ts'
+
+export const statisticsSchema = z.object({
+  /** Tasks that were offered to another machine. One that fell back to this machine counts as failed. */
+  remote: tallySchema,
+  home: tallySchema,
+  cancelsMs: list(number),
+  /** The newest violations of the two gates that trigger a rollback. */
+  owner: optional(text),
+  secrets: optional(text),
+})
+export type Statistics = z.infer<typeof statisticsSchema>
+export type Tally = Statistics['home']
+
+const NONE = { ended: 0, failed: 0 }
+export const NO_STATISTICS: Statistics = { remote: NONE, home: NONE, cancelsMs: [] }
+
+export const sum = (one: Tally, other: Tally): Tally => ({
+  ended: one.ended + other.ended,
+  failed: one.failed + other.failed,
+})
+
+export function joined(older: Statistics, newer: Statistics): Statistics {
+  return {
+    remote: sum(older.remote, newer.remote),
+    home: sum(older.home, newer.home),
+    cancelsMs: [...older.cancelsMs, ...newer.cancelsMs].slice(-LIMITS.stageCancelsMax),
+    owner: newer.owner ?? older.owner,
+    secrets: newer.secrets ?? older.secrets,
+  }
+}
+
+export const p95 = (values: readonly number[]): number | undefined =>
+  values.toSorted((one, other) => one - other)[Math.ceil(values.length * 0.95) - 1]
+
+export const offersToOthers = ({ history }: TaskRecord, self: NodeId): TaskRecord['history'] =>
+  history.filter(({ state, node }) => state === 'offered' && node !== self)
+
+/**
+ * A task that never ran is left out, because its instant cancel would skew the statistics. So is one ended by Ctrl-C,
+ * because the command decides how long that takes.
+ */
+export const cancelsOf = ({ starts, runs, isInterrupted }: TaskRecord): readonly number[] =>
+  starts === 0 || isInterrupted === true ? [] : [cancelLatencyMs(runs) ?? []].flat()
+
+/** @param record of a task that has ended. */
+export function statisticsOfTask(record: TaskRecord, self: NodeId): Statistics {
+  const { state, history, attempts } = record
+  const figures = { ...NO_STATISTICS, owner: violationOf(record, self) }
+  const tally = (hasFailed: boolean): Tally =>
+    state === 'cancelled' || attempts === 0 ? NONE : { ended: 1, failed: Number(hasFailed) }
+  const hasFailed = state === 'failed' && !isFaultOfCommand(record)
+  if (offersToOthers(record, self).length === 0) return { ...figures, home: tally(hasFailed) }
+  const remote = tally(hasFailed || history.some((change) => change.state === 'fallback'))
+  return { ...figures, remote, cancelsMs: cancelsOf(record) }
+}
+
+/** An exit code and a missing program say nothing about the mesh. */
+const isFaultOfCommand = ({ outcome }: TaskRecord): boolean =>
+  outcome?.cause === 'exited' || outcome?.cause === 'spawn-failed'
+
+function violationOf(record: TaskRecord, self: NodeId): string | undefined {
+  const { taskId, finalResults, fallback, on = self, attempt } = record
+  if (finalResults > 1) return `task ${taskId} has ${finalResults} final results`
+  const isUnleased = ({ leaseId, reason }: TaskChange): boolean =>
+    leaseId === undefined && reason !== 'bound_without_lease'
+  if (offersToOthers(record, self).some(isUnleased))
+    return `task ${taskId} went to another machine without a lease`
+  const isAgainstPolicy =
+    fallback === 'none' && on.toLowerCase() !== self && attempt?.nodeId === self && attempt.started
+  return isAgainstPolicy ? `task ${taskId} ran here, although it was meant for ${on} alone` : undefined
+}
+
+/** `undefined` for an ordinary event. */
+export function statisticsOfEvent(
+  { type, sequence, detail }: NodeEvent,
+  secrets: readonly string[],
+): Statistics | undefined {
+  if (secrets.some((secret) => Object.values(detail).some((value) => String(value).includes(secret))))
+    return { ...NO_STATISTICS, secrets: `event ${sequence} (${type}) contains a token of this node` }
+  if (type !== 'lease:forced') return undefined
+  return {
+    ...NO_STATISTICS,
+    owner: `lease ${detail['leaseId']} was taken by force, so its task may have run twice`,
+  }
+}

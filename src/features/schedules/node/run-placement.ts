@@ -1,0 +1,150 @@
+/** Places a run, and explains why one cannot start. The leader's decisions and every admin's explanations use this same code. */
+
+import type { RunPlace, Schedule, ScheduleVersion } from '../../../authority/index.ts'
+import { CodedError, isLimitBlocker, LIMITS, type PeerId, REASONS } from '../../../base/index.ts'
+import { placementTaskOf, workOf } from '../../../node/index.ts'
+import {
+  type Candidate,
+  canPass,
+  choose,
+  lacksOnlyFree,
+  machinesToWake,
+  place,
+} from '../../../placement/index.ts'
+import type { ScheduleContext } from './schedule-context.ts'
+import { readingOf, type Settings } from './schedule-text.ts'
+
+interface Wish {
+  readonly name: string
+  readonly settings: Settings
+  readonly author: PeerId
+  readonly exclude?: readonly PeerId[]
+}
+
+function questionOf(
+  { node, taskIds, config }: ScheduleContext,
+  { name, settings, author, exclude }: Wish,
+): Parameters<typeof place> {
+  const { on, demand = {}, policy } = settings
+  // The leader places a run again when its machine is lost.
+  const fallback = on === undefined ? 'local' : 'none'
+  const about = { taskId: taskIds.newTaskId(), on, demand, fallback, work: workOf(settings) } as const
+  const task = node.queue.applyFilters(placementTaskOf(node.queue.withGpuKind(about)))
+  // For the author, this machine is a remote one like any other.
+  const surface = config.provider === undefined ? 'lan' : 'cloud'
+  const candidates = node.queue.members().map(
+    (one): Candidate => ({
+      ...one,
+      ...(one.self && { surface }),
+      onlyByName: onlyByName(node, name, one),
+    }),
+  )
+  const remoteExecuteEnabled =
+    policy.remoteExecuteEnabled && node.membership.member(author)?.record?.remote_off !== true
+  return [task, candidates, { ...policy, remoteExecuteEnabled, author, exclude: new Set(exclude) }]
+}
+
+/** A frozen machine keeps a schedule until a run of it has ended on another machine. */
+function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate): Candidate['onlyByName'] {
+  const { record } = node.hooks.one('sleepers')?.of(one.peer) ?? node.membership.member(one.peer) ?? {}
+  if (record?.fleet_role === 'workstation') return 'workstation'
+  const row = node.authority.machine.schedule(name)
+  const last = row?.ended.find((run) => run.place !== undefined) ?? row?.open
+  return last?.place?.peer === one.peer ? undefined : one.onlyByName
+}
+
+/**
+ * Machines that lend without reservation are preferred. The leader comes last among them, because a run that is lost
+ * together with the leader has to wait until its lease expires.
+ */
+export function placeFor(context: ScheduleContext, wish: Wish): RunPlace | undefined {
+  const [task, candidates, policy] = questionOf(context, wish)
+  const reluctant = candidates.flatMap(({ peer, remoteExecute, lending }) =>
+    remoteExecute && lending !== 'last' ? [] : [peer],
+  )
+  for (const exclude of [new Set([...policy.exclude, ...reluctant]), policy.exclude]) {
+    const choice = choose(task, candidates, { ...policy, exclude })
+    if (choice.surface !== 'none') return { peer: choice.peer, taskId: task.id }
+  }
+  // The run stands in line there.
+  const busy = lacksOnlyFree(choose(task, candidates, policy))
+  const peer = candidates.find(({ nodeId }) => nodeId === busy)?.peer
+  return peer && { peer, taskId: task.id }
+}
+
+/** Wakes a sleeping machine that would take the run. */
+export function wakeFor(context: ScheduleContext, wish: Wish): void {
+  const [task, candidates, policy] = questionOf(context, wish)
+  for (const peer of machinesToWake([task], candidates, policy))
+    context.node.hooks.one('sleepers')?.want(peer)
+}
+
+interface Prospects {
+  /** The machines that can take the run now, or later without a change by a person. */
+  readonly machines: readonly string[]
+  /** The reason why none can take it now. */
+  readonly obstacle: string | undefined
+}
+
+export function prospectsOf(context: ScheduleContext, wish: Wish): Prospects {
+  const { verdicts, surface, reason } = place(...questionOf(context, wish))
+  const possible = verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(canPass))
+  const machines = possible.map(({ nodeId }) => nodeId)
+  if (surface !== 'none') return { machines, obstacle: undefined }
+  // A machine that is idle meanwhile would look forgotten.
+  const passedOver = verdicts.filter(({ reasons }) => reasons.join() === 'clock_unreliable')
+  const clauses = (possible.length > 0 ? [...possible, ...passedOver] : verdicts).flatMap(
+    ({ nodeId, reasons }) => {
+      const main = reasons.find((one) => !canPass(one)) ?? reasons[0] ?? reason
+      const hasRemedy = isLimitBlocker(main) || main === 'path_missing' || main === 'clock_unreliable'
+      const remedy = hasRemedy ? ` (${REASONS[main].hint})` : ''
+      return main === 'not_requested_node' ? [] : [`${nodeId}: ${REASONS[main].sentence}${remedy}`]
+    },
+  )
+  return { machines, obstacle: clauses.join('; ') || REASONS[reason].sentence }
+}
+
+/** The machine that the present version names with `--on`. */
+export function namedMachineOf({ registry }: ScheduleContext, { versions }: Schedule): PeerId | undefined {
+  const reading = readingOf(versions[0].text)
+  const on = reading instanceof CodedError ? undefined : reading.settings.on
+  const peer = on === undefined ? undefined : registry.peerOf(on)
+  return peer !== undefined && registry.isAdmitted(peer) ? peer : undefined
+}
+
+/** The machine that may be running the schedule by itself, if it cannot hear of a change now. */
+export function absentAnchorOf(context: ScheduleContext, { anchor }: Schedule): string | undefined {
+  const { self, node, registry } = context
+  const isAway = anchor !== undefined && anchor !== self && !node.membership.isThere(anchor)
+  return isAway && registry.isAdmitted(anchor) ? registry.nameOf(anchor) : undefined
+}
+
+/** A version is valid only while its author is a member, because an expelled machine may have been stolen. */
+export function authorGone(
+  context: ScheduleContext,
+  name: string,
+  { number, text }: Pick<ScheduleVersion, 'number' | 'text'>,
+): CodedError | undefined {
+  if (context.registry.isAdmitted(text.author)) return undefined
+  return new CodedError('schedule.author_gone', {
+    name,
+    version: number,
+    author: context.registry.nameOf(text.author),
+  })
+}
+
+/** Whether the clocks of most voters disagree with that of `peer`. */
+export function hasWrongClock({ node }: ScheduleContext, peer: PeerId): boolean {
+  const { voters } = node.core.status.configuration
+  const aheadMs = node.wallClocks.aheadMs(peer)
+  const others = voters.filter(
+    (voter) => Math.abs(node.wallClocks.aheadMs(voter) - aheadMs) >= LIMITS.scheduleClocksApartMsMax,
+  )
+  return 2 * others.length > voters.length
+}
+
+export function wrongClockOfLeader(context: ScheduleContext): CodedError | undefined {
+  const { leader } = context.node.authority
+  if (leader === undefined || !hasWrongClock(context, leader)) return undefined
+  return new CodedError('schedule.wrong_clock', { node: context.registry.nameOf(leader) })
+}

@@ -1,0 +1,113 @@
+/** The result of one poll of the driver. */
+import { z } from 'zod'
+import { LIMITS } from '../base/index.ts'
+import { CONDITION, memorySchema, NATURE, schemasOf } from './device-facts.ts'
+import { type Absence, count, fact, text } from './fact.ts'
+
+const processSchema = z.strictObject({
+  /** Process id in the first pid namespace of the machine, as the driver reports it. */
+  pid: count,
+  /** Missing when the driver does not report memory per process. */
+  usedBytes: count.optional(),
+  /** Name of the program, without folder and arguments. */
+  name: text.optional(),
+})
+
+const processes = fact(z.array(processSchema).max(LIMITS.gpuProcessesMax).readonly())
+/**
+ * How close two devices are, nearest first: on one board, behind one or several PCIe switches, at one host bridge, at
+ * one CPU.
+ */
+export const PCI_PATHS = ['board', 'switch', 'switches', 'host_bridge', 'numa_node', 'system'] as const
+
+const instanceSchema = z.strictObject({
+  uuid: fact(text),
+  name: fact(text),
+  /** The driver's number of the part, within its device. */
+  number: fact(count),
+  memory: memorySchema,
+  processes,
+})
+
+/** The fields that only an AMD GPU has. */
+const amdSchema = z.strictObject({
+  isIntegrated: z.boolean(),
+  /** The device files that a program must open, with the groups that own them. Missing when this account cannot open them. */
+  files: z
+    .array(z.strictObject({ path: z.string(), group: count }))
+    .readonly()
+    .optional(),
+  /** `selector` names the GPU in `ROCR_VISIBLE_DEVICES`. Missing when the kernel does not offer the GPU to ROCm. */
+  rocm: z.strictObject({ architecture: text, selector: text }).optional(),
+})
+
+const factsSchema = z.strictObject({
+  /**
+   * The driver's index of the device. It is valid for this poll only, because it depends on the devices that are
+   * present.
+   */
+  index: count,
+  ...schemasOf(NATURE),
+  ...schemasOf(CONDITION),
+  /** The part of the time, from 0 to 1, in which tensor cores worked. */
+  tensorActive: fact(z.number()),
+  memory: memorySchema,
+  /** Processes with a compute context (CUDA, OptiX) on the device. */
+  processes,
+  /** Processes that use the device for graphics. */
+  graphics: processes,
+  /** Critical errors since the previous poll, as NVIDIA's error numbers (Xid). */
+  xids: fact(z.array(count).max(LIMITS.gpuXidsMax).readonly()),
+  /**
+   * Whether the device is divided (MIG), and its parts. Each part is used as a device of its own, and the whole device
+   * is not.
+   */
+  mig: fact(
+    z.strictObject({
+      isEnabled: z.boolean(),
+      instances: z.array(instanceSchema).max(LIMITS.gpuDevicesMax).readonly(),
+    }),
+  ),
+  /**
+   * Targets of the device's NVLinks: PCI addresses of other devices, or `switch` for a fabric that connects all devices
+   * on it.
+   */
+  nvlinks: fact(z.array(text).readonly()),
+  /** The path to each device with a higher index. */
+  paths: fact(z.array(z.strictObject({ to: count, path: z.enum(PCI_PATHS) })).readonly()),
+})
+
+const deviceSchema = factsSchema.extend({ amd: amdSchema.optional() })
+
+export const driverSampleSchema = z.discriminatedUnion('state', [
+  /** There is no driver, or its library is missing. */
+  z.strictObject({ state: z.literal('absent'), reason: text }),
+  /** A driver exists but cannot be used, for example because it is not loaded. */
+  z.strictObject({ state: z.literal('unusable'), reason: text }),
+  /**
+   * The files of the driver were updated, but the kernel still runs the old version. A restart of the machine repairs
+   * that.
+   */
+  z.strictObject({ state: z.literal('outdated'), reason: text }),
+  /** A driver exists but does not answer, or crashes the process that asks it. */
+  z.strictObject({ state: z.literal('silent'), reason: text }),
+  z.strictObject({
+    state: z.literal('ready'),
+    driverVersion: fact(text),
+    nvmlVersion: fact(text),
+    /** The newest CUDA version that the driver supports, such as `12.4`. */
+    cudaVersion: fact(text),
+    devices: z.array(deviceSchema).max(LIMITS.gpuDevicesMax).readonly(),
+  }),
+])
+
+export type DriverSample = Readonly<z.output<typeof driverSampleSchema>>
+export type Device = Readonly<z.output<typeof deviceSchema>>
+export type MigInstance = Readonly<z.output<typeof instanceSchema>>
+export type DeviceProcess = Readonly<z.output<typeof processSchema>>
+
+/** A device about which only the reason for the missing facts is known. */
+export function deviceWithout(index: number, all: Absence): Device {
+  const facts = Object.keys(factsSchema.shape).map((name) => [name, all])
+  return { ...Object.fromEntries(facts), index }
+}

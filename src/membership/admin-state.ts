@@ -1,0 +1,38 @@
+/** The combined effect of all orders about one node. Workers, submitters and the authority ask for it. */
+import type { UnixMs } from '../base/index.ts'
+import type { MaintenanceStatement } from './order.ts'
+
+export interface AdminState {
+  readonly isQuarantined: boolean
+  readonly isRetired: boolean
+  readonly hasFreezeOrder?: boolean
+  /** The maintenance that is in force and has not ended. */
+  readonly maintenance: MaintenanceStatement | undefined
+}
+
+/** Reason codes for a node that gets no new work. */
+export type Blocker = 'quarantined' | 'retired' | 'maintenance'
+
+/** The reason why the node gets no new work; with several reasons, the gravest. `undefined` when it may get work. */
+export function blockerOf({ isQuarantined, isRetired, maintenance }: AdminState): Blocker | undefined {
+  if (isQuarantined) return 'quarantined'
+  if (isRetired) return 'retired'
+  return maintenance === undefined ? undefined : 'maintenance'
+}
+
+/** Whether the node gets new work only by name. The fleet role `legacy` freezes it without an order. */
+export const isFrozen = ({ hasFreezeOrder }: AdminState, fleetRole: string | null | undefined): boolean =>
+  hasFreezeOrder === true || fleetRole === 'legacy'
+
+/** The reason why running work must end with its present lease. `undefined` when it may continue. */
+export function endOf(adminState: AdminState, now: UnixMs): Blocker | undefined {
+  const { isQuarantined, isRetired } = adminState
+  if (isQuarantined || isRetired) return blockerOf(adminState)
+  return isDrainOver(adminState, now) ? 'maintenance' : undefined
+}
+
+/** Whether the deadline of the drain has passed, so that running work has to be ended. */
+export function isDrainOver({ maintenance }: AdminState, now: UnixMs): boolean {
+  const deadline = maintenance?.drainDeadlineUnixMs
+  return deadline !== undefined && now >= deadline
+}

@@ -1,0 +1,220 @@
+/**
+ * The admin orders in force, one for each node and field. This is a last-writer-wins map (Shapiro et al., 2011, §3.2.1)
+ * under the total order of `compareOrders`. Tables that have received the same orders are equal, whatever the sequence.
+ * So anti-entropy only has to find out which orders the other side lacks, and may repeat itself.
+ *
+ * An order that lifts another one is kept as long as the node belongs to the mesh. Otherwise a machine that was away
+ * would bring the old order back. There are at most four orders per machine of the roster and few expulsions, so none is ever dropped.
+ *
+ * Expulsions are kept for each issuer, because it depends on all of them who belongs to the mesh. The other orders of an
+ * expelled machine are removed, and not accepted again. An order that such an order had replaced comes back with the next
+ * comparison with a table that has kept it.
+ */
+import { LIMITS, type PeerId, type UnixMs } from '../base/index.ts'
+import type { AdminState } from './admin-state.ts'
+import { type Expulsion, type ExpulsionVerdict, judgeExpulsions } from './expulsions.ts'
+import { compareTimes, HybridClock, type HybridTime } from './hybrid-clock.ts'
+import {
+  compareOrders,
+  ORDER_FIELDS,
+  ORDER_ID_BYTES,
+  type Order,
+  type OrderField,
+  type OrderStatement,
+  orderId,
+} from './order.ts'
+
+/**
+ * - `news`: the order is in force now.
+ * - `known`: it was in force already.
+ * - `outranked`: another order of the same time is stricter, or the issuer is expelled.
+ * - `older`: a later order is in force, so this one is an old message.
+ * - `full`: there is no space, which cannot happen while all subjects are in the roster.
+ */
+type Merged = 'new' | 'known' | 'outranked' | 'older' | 'full'
+
+/** One order in force, in the short form that two tables compare. */
+export interface OrderRow extends HybridTime {
+  readonly subject: PeerId
+  readonly field: OrderField
+  /** See `orderId`. */
+  readonly id: Uint8Array
+}
+
+/** Converts `time` of the issuer's clock to this node's clock. */
+type TimeHere = (issuer: PeerId, time: UnixMs) => UnixMs
+
+export class OrderTable {
+  private readonly clock = new HybridClock()
+  private readonly held = new Map<string, Order>()
+  private readonly here: TimeHere
+  private readonly self: PeerId | undefined
+  private readonly isKnown: (peer: PeerId) => boolean
+  private verdict: ExpulsionVerdict = judgeExpulsions([])
+
+  /**
+   * @param here by default all clocks are equal.
+   * @param self the node that has this table. Its own expulsions always count here.
+   * @param isKnown whether the machine has a place in the roster. When it loses that, its orders do not count any more.
+   */
+  constructor(
+    here: TimeHere = (_, time) => time,
+    self?: PeerId,
+    isKnown: (peer: PeerId) => boolean = () => true,
+  ) {
+    this.here = here
+    this.self = self
+    this.isKnown = isKnown
+  }
+
+  /** A time for a new order, later than every order that was ever merged here. */
+  nextTime(wallMs: number): HybridTime {
+    return this.clock.next(wallMs)
+  }
+
+  /** Whether exactly this order is in force. This is a cheap check for orders that arrive repeatedly. */
+  holds({ says, signed }: Order): boolean {
+    const held = this.held.get(keyOf(says))
+    return held !== undefined && isSame(orderId(held.signed), orderId(signed))
+  }
+
+  /** Merges an order that the caller has found to be valid. */
+  merge(order: Order): Merged {
+    this.clock.observe(order.says)
+    const isExpulsion = order.says.field === 'expel'
+    if (!isExpulsion && !this.mayOrder(order.says.issuer)) return 'outranked'
+    const key = keyOf(order.says)
+    const held = this.held.get(key)
+    if (held === undefined && this.held.size >= LIMITS.ordersMax) return 'full'
+    const rank = held === undefined ? 1 : compareOrders(order, held)
+    if (rank > 0) {
+      this.held.set(key, order)
+      if (isExpulsion) this.judge()
+      return 'new'
+    }
+    if (rank === 0) return 'known'
+    return held !== undefined && compareTimes(order.says, held.says) === 0 ? 'outranked' : 'older'
+  }
+
+  list(): readonly Order[] {
+    return [...this.held.values()]
+  }
+
+  /** Removes the orders about a subject that has left for good. No node can bring them back. */
+  forget(subject: PeerId): void {
+    for (const field of ORDER_FIELDS) this.held.delete(keyOf({ subject, field }))
+  }
+
+  /** Whether the machine is expelled, as this node sees it. */
+  isOut(peer: PeerId): boolean {
+    return this.verdict.out.has(peer)
+  }
+
+  /** All expelled machines, as this node sees them. */
+  get out(): ReadonlySet<PeerId> {
+    return this.verdict.out
+  }
+
+  /** All expulsions by known machines, including those that do not count. */
+  expulsions(): readonly Expulsion[] {
+    return this.list().flatMap(({ says }) =>
+      says.field === 'expel' && this.isKnown(says.issuer) ? [says] : [],
+    )
+  }
+
+  /** @param now the wall clock, by which an order about maintenance ends by itself. */
+  adminState(subject: PeerId, now: UnixMs): AdminState {
+    // Most meshes have no orders, and every lease request asks for them.
+    if (this.held.size === 0) return FREE
+    const [quarantine, maintenance, retire] = ORDER_FIELDS.map((field) => this.says(subject, field))
+    const isUnderWay = maintenance?.field === 'maintenance' && maintenance.on
+    return {
+      isQuarantined: quarantine?.on === true,
+      // Everything that a retired machine may not do, an expelled one may not do either.
+      isRetired: retire?.on === true || this.isOut(subject),
+      ...(this.says(subject, 'freeze')?.on === true && { hasFreezeOrder: true }),
+      maintenance:
+        isUnderWay && now < (maintenance.untilUnixMs ?? Number.POSITIVE_INFINITY) ? maintenance : undefined,
+    }
+  }
+
+  /** Equal for tables with the same orders, whatever the sequence in which they were merged. */
+  digest(): Uint8Array {
+    const digest = new Uint8Array(ORDER_ID_BYTES)
+    for (const { signed } of this.held.values())
+      for (const [at, byte] of orderId(signed).entries()) digest[at] = (digest[at] ?? 0) ^ byte
+    return digest
+  }
+
+  rows(): readonly OrderRow[] {
+    return this.list().map(({ says: { subject, field, wallMs, counter }, signed }) => {
+      return { subject, field, wallMs, counter, id: orderId(signed) }
+    })
+  }
+
+  /**
+   * The orders that a table with these rows lacks. Orders of the same time are included, because only the other table's
+   * merge can decide between them.
+   */
+  lackedBy(rows: readonly OrderRow[]): readonly Order[] {
+    const theirs = new Map(rows.map((row) => [rowKeyOf(row), row]))
+    return this.list().filter((order) => {
+      const row = theirs.get(rowKeyOf({ ...order.says, id: orderId(order.signed) }))
+      if (row === undefined) return true
+      return !isSame(row.id, orderId(order.signed)) && compareTimes(order.says, row) >= 0
+    })
+  }
+
+  /** Whether a table with these rows may have an order that this one lacks. */
+  lacksSomeOf(rows: readonly OrderRow[]): boolean {
+    const ours = new Map(
+      this.list().map((order) => [rowKeyOf({ ...order.says, id: orderId(order.signed) }), order]),
+    )
+    return rows.some((row) => {
+      const held = ours.get(rowKeyOf(row))
+      if (held === undefined) return true
+      return !isSame(row.id, orderId(held.signed)) && compareTimes(row, held.says) >= 0
+    })
+  }
+
+  /** Decides again who is expelled. Call it when the roster has changed. @returns whether the result is another one. */
+  judge(): boolean {
+    const before = this.verdict.out
+    this.verdict = judgeExpulsions(this.expulsions(), this.self)
+    for (const [key, { says }] of this.held)
+      if (says.field !== 'expel' && !this.mayOrder(says.issuer)) this.held.delete(key)
+    const { out } = this.verdict
+    return out.size !== before.size || [...out].some((peer) => !before.has(peer))
+  }
+
+  private mayOrder(issuer: PeerId): boolean {
+    return this.isKnown(issuer) && !this.isOut(issuer)
+  }
+
+  /** The order in force about one field, even if it lifts another one. Its times are converted to this node's clock. */
+  says(subject: PeerId, field: OrderField): OrderStatement | undefined {
+    const says = this.held.get(keyOf({ subject, field }))?.says
+    if (says?.field !== 'maintenance') return says
+    const { issuer, untilUnixMs: until, drainDeadlineUnixMs: deadline } = says
+    return {
+      ...says,
+      untilUnixMs: until && this.here(issuer, until),
+      drainDeadlineUnixMs: deadline && this.here(issuer, deadline),
+    }
+  }
+}
+
+const FREE: AdminState = { isQuarantined: false, isRetired: false, maintenance: undefined }
+
+type About = Pick<OrderRow, 'subject' | 'field'> & { readonly issuer?: PeerId }
+
+const keyOf = ({ subject, field, issuer }: About): string =>
+  field === 'expel' ? `${subject}/${field}/${issuer}` : `${subject}/${field}`
+
+/** A row does not name the issuer. An issuer expels a machine only once, so the id of the order identifies both. */
+const rowKeyOf = ({ subject, field, id }: Pick<OrderRow, 'subject' | 'field' | 'id'>): string =>
+  field === 'expel' ? `${subject}/${field}/${id.join('.')}` : `${subject}/${field}`
+
+function isSame(left: Uint8Array, right: Uint8Array): boolean {
+  return left.length === right.length && left.every((byte, at) => byte === right[at])
+}

@@ -1,0 +1,258 @@
+/**
+ * This node's memory of the processes of its peers; `introductions.ts` asks for it.
+ *
+ * Each process of a node has a name of its own, and sends it on each connection before it uses Raft. What its messages
+ * then say of its disk is kept under that name (`raft/pledges.ts`), in memory at once and on disk a moment later. The
+ * next process with the same identity is told the highest state that its predecessors have reported.
+ *
+ * A process that returns after another one with its identity has connected proves that one machine exists twice:
+ * somebody has copied the folder of a node and started both. A delayed message is no such proof, so the process must
+ * send its name once more over the present connection.
+ */
+
+import {
+  type Clock,
+  type CodedError,
+  LIMITS,
+  type Logger,
+  type LogIndex,
+  logIndex,
+  type PeerId,
+  peerId,
+  toCodedError,
+} from '../../base/index.ts'
+import { laterPledge, NO_PLEDGE, type Pledge, type RaftCore } from '../../raft/index.ts'
+import type { MetaStore } from '../../store/index.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import type { Scheduler, Transport } from '../transport/ports.ts'
+import {
+  decodeKept,
+  encodeKept,
+  INTRODUCE,
+  type Introduction,
+  PROCESS_NAME,
+  type ProcessName,
+  type Recollection,
+  type VersionFacts,
+} from './introduction-messages.ts'
+
+const META_KEY = 'peer-lives'
+/** After a power cut this node may have lost what it heard from its peers in this time. */
+const SAVE_PAUSE_MS = 1000
+const NAME_MS = 1000
+/** A process that was replaced by another one with its identity connects again within this time, if it still runs. */
+const SUCCESSION_MS = 3000
+/** Two processes that started within this time count as started together. Then their names decide. */
+const TOGETHER_MS = 1000
+/** A machine that exists twice is reported until this long after the last proof. */
+export const DOUBLE_SHOWN_MS = 600_000
+
+interface PeerGeneration {
+  readonly process: ProcessName
+  /** By the clock of this node; unknown for processes that only an earlier run of this node has met. */
+  readonly startedAt: number | undefined
+  readonly addresses: readonly string[]
+  readonly pledge: Pledge
+  /**
+   * When it was certainly there for the last time; absent when it closed its connection itself, as a process does that
+   * ends.
+   */
+  readonly seenAt: number | undefined
+}
+
+/** A machine that exists twice. */
+export interface DoubledPeer {
+  readonly peer: PeerId
+  /** The addresses of the process that continues, and of the one that has to stop. */
+  readonly addresses: readonly [readonly string[], readonly string[]]
+}
+
+interface Proof {
+  readonly first: PeerGeneration
+  readonly second: PeerGeneration
+  readonly at: number
+}
+
+interface PeerGenerationsInit {
+  readonly rpc: Rpc
+  readonly transport: Transport
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  readonly core: Pick<RaftCore, 'pledges' | 'status'>
+  readonly meta: MetaStore
+  /** The facts that this node reports about its own version. */
+  readonly version: () => VersionFacts
+  readonly onDoubled: (doubled: DoubledPeer) => void
+  /** Called when the store failed. */
+  readonly fatal: (error: CodedError) => void
+}
+
+export class PeerGenerations {
+  private readonly init: PeerGenerationsInit
+  /** The newest last. */
+  private readonly lives = new Map<PeerId, readonly PeerGeneration[]>()
+  private readonly proofs = new Map<PeerId, Proof>()
+  private savedVersion = 0
+  private isSaving = false
+
+  constructor(init: PeerGenerationsInit) {
+    this.init = init
+    const { rpc, transport, clock, meta } = init
+    const kept = meta.get(META_KEY)
+    for (const { peer, lives } of kept === undefined ? [] : decodeKept(kept))
+      this.lives.set(
+        peerId(peer),
+        lives.map((life) => ({ ...life, startedAt: undefined, seenAt: undefined, addresses: [] })),
+      )
+    transport.onPeer((event) => {
+      if (event.type === 'connected') return
+      // This node itself closes a connection when a new one replaces it.
+      this.newestWas(event.peer, event.byPeer ? undefined : clock.now())
+    })
+    rpc.handle(INTRODUCE, (introduction, from) => this.meet(from, introduction))
+  }
+
+  /** Machines that exist twice. */
+  doubled(): readonly DoubledPeer[] {
+    const since = this.init.clock.now() - DOUBLE_SHOWN_MS
+    return [...this.proofs]
+      .filter(([, { at }]) => at >= since)
+      .map(([peer, { first, second }]) => ({ peer, addresses: [first.addresses, second.addresses] }))
+  }
+
+  /** `peer` begins again, so nothing depends any more on what it has said. */
+  forget(peer: PeerId): void {
+    this.init.core.pledges.forget(peer)
+    const lives = this.lives.get(peer) ?? []
+    this.lives.set(
+      peer,
+      lives.map((life) => ({ ...life, pledge: NO_PLEDGE })),
+    )
+    this.save()
+  }
+
+  /** Something may have been heard. It is on disk a moment later. */
+  heard(): void {
+    if (this.init.core.pledges.version === this.savedVersion || this.isSaving) return
+    this.isSaving = true
+    this.init.scheduler.after(SAVE_PAUSE_MS, () => {
+      this.isSaving = false
+      this.save()
+    })
+  }
+
+  /** Resolves when everything that was heard is on disk. */
+  async saved(): Promise<void> {
+    if (this.init.core.pledges.version !== this.savedVersion) await this.write()
+  }
+
+  private save(): void {
+    this.write().catch((thrown: unknown) => this.init.fatal(toCodedError(thrown)))
+  }
+
+  private async write(): Promise<void> {
+    const { meta, core } = this.init
+    this.savedVersion = core.pledges.version
+    const peers = new Set([...this.lives.keys(), ...core.pledges.peers()])
+    const kept = [...peers].map((peer) => ({
+      peer,
+      lives: this.generationsOf(peer)
+        .filter(({ pledge }) => pledge.term > 0)
+        .map(({ process, pledge }) => ({ process, pledge })),
+    }))
+    await meta.put(META_KEY, encodeKept(kept.filter(({ lives }) => lives.length > 0)))
+  }
+
+  private newestWas(peer: PeerId, seenAt: number | undefined): void {
+    const lives = this.lives.get(peer) ?? []
+    const newest = lives.at(-1)
+    if (newest !== undefined) this.lives.set(peer, [...lives.slice(0, -1), { ...newest, seenAt }])
+  }
+
+  /** Includes what was heard last, which belongs to the newest process. */
+  private generationsOf(peer: PeerId): readonly PeerGeneration[] {
+    const known = this.lives.get(peer) ?? []
+    const heard = this.init.core.pledges.of(peer)
+    const newest = known.at(-1)
+    // A node that never introduces itself runs an older version.
+    if (newest === undefined)
+      return heard === NO_PLEDGE
+        ? []
+        : [{ process: 'unknown', startedAt: undefined, seenAt: undefined, addresses: [], pledge: heard }]
+    return [...known.slice(0, -1), { ...newest, pledge: laterPledge(newest.pledge, heard) }]
+  }
+
+  private async meet(peer: PeerId, introduction: Introduction): Promise<Recollection> {
+    const { clock, core } = this.init
+    const { process, upMs, addresses } = introduction
+    const known = this.generationsOf(peer)
+    const before = known.at(-1)
+    const own = known.find((life) => life.process === process)
+    const others = known.filter((life) => life !== own)
+    const now = clock.now()
+    const pledge = own?.pledge ?? NO_PLEDGE
+    const life: PeerGeneration = { process, startedAt: now - upMs, addresses, pledge, seenAt: now }
+    this.lives.set(peer, [...others, life].slice(-LIMITS.peerGenerationsMax))
+    // Messages of the peer belong to this process from now on.
+    core.pledges.forget(peer)
+    // A process that only an earlier run of this node has met may have ended long ago.
+    const isBack = own !== undefined && before !== own && before?.startedAt !== undefined
+    if (isBack && (await this.isThere(peer, process))) this.prove(peer, life, before)
+    return {
+      process,
+      pledge: others.reduce((most, { pledge }) => laterPledge(most, pledge), NO_PLEDGE),
+      isSucceeding: others.some(
+        (other) => now - (other.seenAt ?? Number.NEGATIVE_INFINITY) < SUCCESSION_MS && isBefore(other, life),
+      ),
+      othersVoteAt: this.othersVoteAt(peer),
+      version: this.init.version(),
+      ...this.doubleOf(peer, process),
+    }
+  }
+
+  private othersVoteAt(peer: PeerId): LogIndex {
+    const { configuration, configurationIndex, commitIndex } = this.init.core.status
+    const others = configuration.voters.filter((voter) => voter !== peer)
+    return others.length > 0 && configurationIndex <= commitIndex ? configurationIndex : logIndex(0)
+  }
+
+  private async isThere(peer: PeerId, process: ProcessName): Promise<boolean> {
+    const { rpc } = this.init
+    try {
+      return (await rpc.request(peer, PROCESS_NAME, undefined, NAME_MS)) === process
+    } catch {
+      return false
+    }
+  }
+
+  private prove(peer: PeerId, one: PeerGeneration, other: PeerGeneration): void {
+    const { clock, logger, onDoubled } = this.init
+    const [first, second] = isBefore(one, other) ? [one, other] : [other, one]
+    const isKnown = this.proofs.get(peer)?.second.process === second.process
+    this.proofs.set(peer, { first, second, at: clock.now() })
+    if (isKnown) return
+    logger.warn(
+      { peer, goesOn: first.addresses, hasToStop: second.addresses },
+      'two machines run with the same identity, because the data directory of a node was copied',
+    )
+    onDoubled({ peer, addresses: [first.addresses, second.addresses] })
+  }
+
+  private doubleOf(peer: PeerId, process: ProcessName): Pick<Recollection, 'double'> {
+    const proof = this.proofs.get(peer)
+    if (proof === undefined) return {}
+    const { first, second } = proof
+    if (process === first.process) return { double: { addresses: second.addresses, isFirst: true } }
+    if (process === second.process) return { double: { addresses: first.addresses, isFirst: false } }
+    return {}
+  }
+}
+
+/** The process that was there first continues, because the copy was made from it. */
+function isBefore(one: PeerGeneration, other: PeerGeneration): boolean {
+  // A process that an earlier run of this node has met is older than one that is new to this run.
+  const startedAt = (life: PeerGeneration): number => life.startedAt ?? Number.NEGATIVE_INFINITY
+  const aheadMs = startedAt(other) - startedAt(one)
+  return Math.abs(aheadMs) > TOGETHER_MS ? aheadMs > 0 : one.process < other.process
+}

@@ -1,0 +1,105 @@
+/** A machine gets a new key, and with it a new place in a mesh. Its former data are kept beside the new ones. */
+import { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { CodedError, describeFileError, SystemClock, silentLogger } from '../../base/index.ts'
+import { openStores } from '../../store/index.ts'
+import { loadIdentity } from '../identity/index.ts'
+import { loadRoster } from '../members/roster-store.ts'
+import { storePath } from './folder.ts'
+import { checkFolder } from './folder-access.ts'
+
+const SETTINGS = 'populi.toml'
+
+export interface ArchivedFolder {
+  /** Where the former data are. */
+  readonly path: string
+  /** Undoes the move, unless the machine belongs to a mesh again. @returns whether it did */
+  putBack(): boolean
+}
+
+/**
+ * Moves the data of a stopped node away. Its settings count for the next one, too.
+ * @returns `undefined` when there is no such folder.
+ * @throws CodedError `store.in_use`, `store.write_failed`, `store.other_account`
+ */
+export function archiveDataDir(folder: string): ArchivedFolder | undefined {
+  const dataDir = resolve(folder)
+  if (!existsSync(dataDir)) return undefined
+  checkFolder(dataDir, { command: 'up --new-key' })
+  try {
+    const { path, moveBack } = moveAway(dataDir)
+    if (existsSync(join(path, SETTINGS))) copyFileSync(join(path, SETTINGS), join(dataDir, SETTINGS))
+    const putBack = (): boolean => {
+      if (existsSync(join(dataDir, 'identity.cbor'))) return false
+      moveBack()
+      return true
+    }
+    return { path, putBack }
+  } catch (cause) {
+    throw new CodedError('store.write_failed', { path: dataDir, reason: describeFileError(cause) }, { cause })
+  }
+}
+
+/** Leaves an empty data directory. One that cannot be renamed, such as the volume of a container, keeps its data in a subfolder. */
+function moveAway(dataDir: string): { readonly path: string; moveBack(): void } {
+  const beside = unusedPath(dataDir)
+  try {
+    renameSync(dataDir, beside)
+  } catch {
+    return moveIntoSubfolder(dataDir)
+  }
+  mkdirSync(dataDir, { mode: 0o700 })
+  const moveBack = (): void => {
+    rmSync(dataDir, { recursive: true, force: true })
+    renameSync(beside, dataDir)
+  }
+  return { path: beside, moveBack }
+}
+
+function moveIntoSubfolder(dataDir: string): ReturnType<typeof moveAway> {
+  const path = unusedPath(join(dataDir, 'populi'))
+  const present = (): readonly string[] => readdirSync(dataDir).filter((name) => !STAYING.test(name))
+  mkdirSync(path, { mode: 0o700 })
+  const moved = present()
+  for (const name of moved) renameSync(join(dataDir, name), join(path, name))
+  const moveBack = (): void => {
+    for (const name of present()) rmSync(join(dataDir, name), { recursive: true, force: true })
+    for (const name of moved) renameSync(join(path, name), join(dataDir, name))
+    rmdirSync(path)
+  }
+  return { path, moveBack }
+}
+
+/** Data that were archived before, and the folder that the root of a file system has. */
+const STAYING = /^(populi\.old(-\d+)?|lost\+found)$/
+
+/** `populi.old`, `populi.old-2`, … */
+function unusedPath(dataDir: string): string {
+  for (let count = 1; ; count++) {
+    const path = `${dataDir}.old${count === 1 ? '' : `-${count}`}`
+    if (!existsSync(path)) return path
+  }
+}
+
+/**
+ * The machine to which the folder of a stopped node belongs, with the others of its mesh; `undefined` when the folder
+ * belongs to no mesh. @throws CodedError `store.*`
+ */
+export async function machineAtRest(
+  folder: string,
+): Promise<{ readonly nodeId: string; readonly others: readonly string[] } | undefined> {
+  const dataDir = resolve(folder)
+  try {
+    const { nodeId, peerId } = await loadIdentity(dataDir, new SystemClock().wall())
+    const stores = await openStores(storePath(dataDir), { create: false })
+    try {
+      const roster = loadRoster(stores.meta, silentLogger)
+      return { nodeId, others: roster.filter(({ peer }) => peer !== peerId).map((entry) => entry.nodeId) }
+    } finally {
+      await stores.close()
+    }
+  } catch (thrown) {
+    if (thrown instanceof CodedError && thrown.code === 'store.absent') return undefined
+    throw thrown
+  }
+}

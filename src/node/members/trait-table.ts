@@ -1,0 +1,77 @@
+/** The labels, fleet role and kinds of GPUs that each machine had last. They are on disk, because they matter while it is gone. */
+import { z } from 'zod'
+import {
+  CodedError,
+  encode,
+  GPU_KINDS,
+  type GpuKind,
+  type Logger,
+  type PeerId,
+  present,
+  type Role,
+} from '../../base/index.ts'
+import { nameAmong } from '../../base/values/index.ts'
+import type { NodeRecord } from '../../membership/index.ts'
+import { type MetaStore, savedItems } from '../../store/index.ts'
+import { type Traits, traitsSchema } from '../identity/index.ts'
+import type { MemberRegistry } from './member-registry.ts'
+
+const KEY = 'traits'
+const savedSchema = traitsSchema.extend({ gpuKinds: z.array(z.enum(GPU_KINDS)).readonly().optional() })
+
+export class TraitTable {
+  private readonly meta: MetaStore
+  private readonly roster: MemberRegistry
+  private readonly logger: Logger
+  /** At most one for each entry of the roster. */
+  private readonly known: Map<string, z.output<typeof savedSchema>>
+
+  constructor(meta: MetaStore, roster: MemberRegistry, logger: Logger) {
+    this.meta = meta
+    this.roster = roster
+    this.logger = logger
+    const saved = savedItems(meta, KEY, z.tuple([z.string(), savedSchema]), 'labels of a machine', logger)
+    this.known = new Map(saved.filter(([peer]) => roster.isKnown(peer as PeerId)))
+  }
+
+  learn(
+    peer: PeerId,
+    { capabilities, fleet_role: fleetRole }: NodeRecord,
+    gpuKinds = this.gpuKindsOf(peer),
+  ): void {
+    const { data } = savedSchema.safeParse({
+      gpuKinds,
+      labels: capabilities.labels ?? [],
+      fleetRole: fleetRole ?? undefined,
+    })
+    if (data === undefined || JSON.stringify(data) === JSON.stringify(this.known.get(peer))) return
+    this.known.set(peer, data)
+    this.meta
+      .put(KEY, encode([...this.known]))
+      .catch((error: unknown) =>
+        this.logger.warn({ err: error }, 'the labels of the machines could not be saved'),
+      )
+  }
+
+  /** `undefined` for a machine that this node has never heard of. */
+  gpuKindsOf(peer: PeerId): readonly GpuKind[] | undefined {
+    return this.known.get(peer)?.gpuKinds
+  }
+
+  /** Also for machines that have left or were expelled. @throws CodedError `input.invalid`, `enrol.never_seen` */
+  of(typed: string): { readonly role: Role; readonly traits: Traits } {
+    const all = this.roster.everyone()
+    const names = all.map(({ nodeId }) => nodeId)
+    const name = nameAmong(typed, names)
+    const entry = all.find(({ nodeId }) => nodeId === name)
+    if (entry === undefined)
+      throw new CodedError('input.invalid', {
+        field: '--like',
+        got: typed,
+        accepts: `one of ${names.join(', ')}`,
+      })
+    const { data: traits } = traitsSchema.safeParse(this.known.get(entry.peer))
+    if (traits === undefined) throw new CodedError('enrol.never_seen', { node: entry.nodeId })
+    return { role: present(this.roster.roleOf(entry.peer), 'the role of a known machine'), traits }
+  }
+}

@@ -1,0 +1,56 @@
+import { type AuthorityEvent, type AuthorityStateMachine, isTakeoverWait } from '../../authority/index.ts'
+import { unreachable } from '../../base/index.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
+import type { OrdersDriver } from '../members/orders-driver.ts'
+import type { Submitter } from '../submitter/submitter.ts'
+import type { Worker } from '../worker/worker.ts'
+
+interface Parts {
+  readonly machine: AuthorityStateMachine
+  readonly registry: MemberRegistry
+  readonly orders: OrdersDriver
+  readonly submitter: Submitter
+  readonly worker: Worker
+}
+
+/** Tells the other parts of this node what an applied log entry means for them. */
+export function spreadUpdate(
+  event: AuthorityEvent,
+  { machine, registry, orders, submitter, worker }: Parts,
+): void {
+  /** Leases that began and ended in entries covered by a snapshot caused no event here. */
+  const reportMissing = (upTo: number): void =>
+    submitter.leasesMissing((id) => id <= upTo && machine.lease(id) === undefined)
+  switch (event.type) {
+    case 'peer-admitted':
+      registry.add([event.entry])
+      return
+    case 'lease-ended': {
+      const { scopeKey, leaseId } = event.lease
+      submitter.leaseEnded(scopeKey, leaseId, event.how === 'unseen' ? 'expired' : event.how)
+      if (event.how === 'forced') worker.leaseRevoked(leaseId)
+      if (isTakeoverWait(event.lease)) reportMissing(leaseId)
+      return
+    }
+    case 'lease-revoked':
+      submitter.leaseRevoked(event.lease.scopeKey, event.lease.leaseId)
+      worker.leaseRevoked(event.lease.leaseId)
+      return
+    case 'legacy-left':
+      orders.forgetGone()
+      return
+    case 'state-installed':
+      // After a takeover, a missing lease may still be in use until the wait is over.
+      if (machine.takeoverWait === undefined) reportMissing(event.appliedIndex)
+      orders.forgetGone()
+      return
+    case 'lease-granted':
+    case 'lease-renewed':
+    case 'legacy-joined':
+    case 'mail-dropped':
+    case 'schedule-changed':
+      return
+    default:
+      unreachable(event)
+  }
+}

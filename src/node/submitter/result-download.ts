@@ -1,0 +1,250 @@
+/**
+ * Downloads the files that a task has made or changed. It begins when the result is final, and goes on over restarts. While the worker cannot be
+ * reached, it tries again now and then, and at once when a user waits for the task. The files of earlier attempts come only on request.
+ */
+import { CodedError, LIMITS, toCodedError } from '../../base/index.ts'
+import {
+  type DownloadState,
+  type EarlierAttempt,
+  type FilesProgress,
+  filesOf,
+  isFinal,
+  type TaskRecord,
+  withUnfetchedFiles,
+} from '../../task/index.ts'
+import type { SubmitterContext } from './submitter-context.ts'
+
+interface ResultDownloadInit {
+  readonly context: Pick<SubmitterContext, 'resultDownloads' | 'isStopped'>
+  readonly record: () => TaskRecord
+  readonly report: (progress: FilesProgress) => void
+  /** Called after each try. @param attempt the number of the earlier attempt whose files are meant. */
+  readonly told: (home: DownloadState, attempt?: number) => void
+  readonly noted: (change: Pick<NonNullable<TaskRecord['folder']>, 'checkpoint'>) => void
+}
+
+/** Whether the folder is scanned again before the task is placed. */
+export const needsNewScan = ({ folder, attempts }: TaskRecord): boolean =>
+  folder?.followsChanges === true && attempts > 0
+
+export class ResultDownload {
+  private readonly init: ResultDownloadInit
+  private trying: Promise<void> | undefined
+  private placingCheckpoints: Promise<DownloadState | undefined> | undefined
+  /** One download at a time, because they share the folder. */
+  private earlierTry: Promise<unknown> = Promise.resolve()
+
+  constructor(init: ResultDownloadInit) {
+    this.init = init
+  }
+
+  /** Whether files wait at the worker that are still to be downloaded. */
+  get isExpected(): boolean {
+    const { outcome, folder } = this.init.record()
+    const isMissing = folder !== undefined && (folder.home === undefined || folder.home.state === 'waiting')
+    return isMissing && outcome?.files !== undefined
+  }
+
+  /** Earlier attempts that may have left a shared copy last, and so have the results of other members. */
+  get sharedAttempts(): readonly EarlierAttempt[] {
+    const { work, earlier = [] } = this.init.record()
+    if (filesOf(work)?.shared === undefined) return []
+    return earlier.filter(
+      ({ outcome, home }) => home === undefined && (outcome === undefined || outcome.files?.files),
+    )
+  }
+
+  /** Those that fail stay in `sharedAttempts`. */
+  async getShared(): Promise<void> {
+    for (const { number } of this.sharedAttempts) await this.get(number).catch(() => undefined)
+  }
+
+  /** Brings what comes by itself when the task has ended. A failure is in the record. */
+  async afterEnd(): Promise<void> {
+    if (this.sharedAttempts.length > 0) await this.getShared()
+    if (this.isExpected) await this.try()
+    await this.checkpoints(false).catch(() => undefined)
+  }
+
+  /**
+   * Puts the checkpoints that this node has fetched into the folder, unless the results of the task are there, which are newer.
+   * @param isAsked a user needs them. Version 0.2 has fetched checkpoints without a word in the record.
+   */
+  checkpoints(isAsked: boolean): Promise<DownloadState | undefined> {
+    const { context, record, noted: recorded } = this.init
+    const { folder, work, state, earlier = [] } = record()
+    const { checkpoint, home } = folder ?? {}
+    const mayHaveAny = isAsked || checkpoint !== undefined || earlier.some(({ outcome }) => outcome?.files)
+    const isOutdated = home?.state === 'home' || checkpoint?.home !== undefined || state === 'completed'
+    if (filesOf(work)?.checkpoint === undefined || !isFinal(state) || !mayHaveAny || isOutdated)
+      return this.placingCheckpoints ?? Promise.resolve(undefined)
+    this.placingCheckpoints ??= context
+      .resultDownloads()
+      .bringCheckpoints(record())
+      .then((placed) => {
+        const [path = ''] = placed?.names ?? []
+        const { endedUnixMs, createdUnixMs: atUnixMs, attempts: attempt } = record()
+        if (placed !== undefined)
+          recorded({
+            checkpoint: { path, atUnixMs: endedUnixMs ?? atUnixMs, attempt, ...checkpoint, home: placed },
+          })
+        return placed
+      })
+      .finally(() => {
+        this.placingCheckpoints = undefined
+      })
+    return this.placingCheckpoints
+  }
+
+  /** Resolves when the files are home, or when this try has failed. @param isAsked a user wants files that would stay at the worker. */
+  try(isAsked = false): Promise<void> {
+    this.trying ??= this.bring(isAsked).finally(() => {
+      this.trying = undefined
+    })
+    return this.trying
+  }
+
+  /**
+   * For a user who wants files that would stay at the worker.
+   * @returns what has come, if the record does not say it. @throws CodedError `task.files_absent`, `task.files_unreported`, `net.*`
+   */
+  async get(attempt?: number): Promise<DownloadState | undefined> {
+    const { state, attempt: newest, folder } = this.init.record()
+    if (state === 'running' && (attempt ?? newest?.number) === newest?.number && folder !== undefined)
+      return (await this.soFar()) ?? homeWith({ state: 'home' })
+    const meant = this.meant(attempt)
+    if (meant === undefined && (await this.getSilent(attempt))) return undefined
+    if (meant === undefined) return await this.getUnreported(attempt)
+    if (meant !== 'result') await this.getEarlier(meant.number)
+    else if (folder?.home?.state !== 'home') await this.try(true)
+    return undefined
+  }
+
+  /** Deletes the files at the worker. @throws CodedError `task.files_absent`, `net.*` */
+  async drop(attempt?: number): Promise<undefined> {
+    const { context, record, told } = this.init
+    const meant = this.meant(attempt)
+    if (meant === undefined) throw this.absence(attempt)
+    const earlier = meant === 'result' ? undefined : meant
+    if ((earlier ?? record().folder)?.home?.state === 'home') return
+    await context.resultDownloads().drop(record(), earlier)
+    told(homeWith({ state: 'home' }), earlier?.number)
+  }
+
+  /** Without a number: the files of the result, or else the newest ones that an earlier attempt has left. */
+  private meant(attempt: number | undefined): EarlierAttempt | 'result' | undefined {
+    const { outcome, attempt: newest, earlier = [] } = this.init.record()
+    if ((attempt === undefined || attempt === newest?.number) && outcome?.files !== undefined) return 'result'
+    return earlier.findLast(
+      ({ number, outcome }) => outcome?.files !== undefined && (attempt ?? number) === number,
+    )
+  }
+
+  /** A worker that has crashed right after the start knows nothing of the attempt, and reports no end. It has its files all the same. */
+  private getSilent(attempt: number | undefined): Promise<boolean> {
+    const { context, record, report, told } = this.init
+    return this.inTurn(async () => {
+      const { earlier = [], folder } = record()
+      const silent = earlier.findLast(
+        ({ outcome, number }) => outcome === undefined && (attempt ?? number) === number,
+      )
+      if (silent === undefined || folder === undefined) return false
+      try {
+        if (silent.home === undefined)
+          told(await context.resultDownloads().bringHome(record(), report, silent), silent.number)
+        return true
+      } catch (thrown) {
+        const { code } = toCodedError(thrown)
+        if (code === 'files.forgotten' || code.startsWith('net.') || code === 'operation.timeout')
+          return false
+        throw thrown
+      }
+    })
+  }
+
+  /** No worker has reported files. There may be checkpoints here, or files of a command whose end could not be proven. */
+  private async getUnreported(attempt: number | undefined): Promise<DownloadState> {
+    const { attempt: newest, folder, state } = this.init.record()
+    const absence = this.absence(attempt)
+    if (folder === undefined || !isFinal(state) || (attempt ?? newest?.number) !== newest?.number)
+      throw absence
+    const checkpoints = (await this.checkpoints(true)) ?? folder.checkpoint?.home
+    const mayHaveLeft = newest?.started === true && absence.code === 'task.files_absent'
+    const home = (mayHaveLeft ? await this.soFar() : undefined) ?? checkpoints
+    if (home === undefined) throw absence
+    return home
+  }
+
+  private absence(attempt: number | undefined): CodedError {
+    const { taskId, earlier = [], folder } = this.init.record()
+    const away = earlier.findLast(
+      ({ outcome, number }) => outcome === undefined && (attempt ?? number) === number,
+    )
+    if (away === undefined || folder === undefined) return new CodedError('task.files_absent', { taskId })
+    return new CodedError('task.files_unreported', { taskId, node: away.nodeId })
+  }
+
+  private soFar(): Promise<DownloadState | undefined> {
+    const { context, record, report } = this.init
+    return this.inTurn(() => context.resultDownloads().bringSoFar(record(), report))
+  }
+
+  private getEarlier(number: number): Promise<void> {
+    const { context, record, report, told } = this.init
+    return this.inTurn(async () => {
+      const earlier = withUnfetchedFiles(record()).find((one) => one.number === number)
+      if (earlier !== undefined)
+        told(await context.resultDownloads().bringHome(record(), report, earlier), number)
+    })
+  }
+
+  private inTurn<Result>(bring: () => Promise<Result>): Promise<Result> {
+    const done = this.earlierTry.then(bring)
+    this.earlierTry = done.catch(() => undefined)
+    return done
+  }
+
+  /** The record on disk says what became of the files. Until then a crash would make this node ask for them again. */
+  recorded(attempt?: number): void {
+    const { context } = this.init
+    const record = this.init.record()
+    const earlier = record.earlier?.find(({ number }) => number === attempt)
+    if (earlier !== undefined) context.resultDownloads().release(record, earlier)
+    else if (record.folder?.home?.state === 'home') context.resultDownloads().forget(record)
+  }
+
+  private async bring(isAsked: boolean): Promise<void> {
+    const { context, record, report, told } = this.init
+    const { outcome, isInterrupted } = record()
+    const files = outcome?.files
+    if (files === undefined) return
+    const { files: count, bytes } = files
+    if (count + files.deleted + (files.folders ?? 0) === 0) return told(homeWith({ state: 'home' }))
+    // After a cancel the prompt comes back at once. After Ctrl-C, the command may have saved its work.
+    const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
+    const isKept = bytes > (outcome?.cause === 'cancelled' ? cancelledMax : LIMITS.resultDownloadBytesMax)
+    if (isKept && !isAsked && filesOf(record().work)?.shared === undefined)
+      return told(homeWith({ state: 'kept', files: count, bytes }))
+    try {
+      await this.placingCheckpoints?.catch(() => undefined)
+      told(await this.inTurn(() => context.resultDownloads().bringHome(record(), report)))
+    } catch (thrown) {
+      const error = toCodedError(thrown)
+      if (context.isStopped()) return
+      told(homeWith({ state: 'waiting', files: count, bytes, error: shapeOf(error) }))
+      context.resultDownloads().later(() => {
+        if (this.isExpected && !context.isStopped()) void this.try(isAsked)
+      })
+    }
+  }
+}
+
+function shapeOf(error: CodedError): NonNullable<DownloadState['error']> {
+  const { code, message, hint } = error.toShape()
+  return { code, message, hint }
+}
+
+const homeWith = (known: Partial<DownloadState> & Pick<DownloadState, 'state'>): DownloadState => ({
+  ...{ files: 0, bytes: 0, names: [], beside: [], stayed: [] },
+  ...known,
+})

@@ -1,0 +1,90 @@
+import type { LeaseId, PeerId } from '../../base/index.ts'
+import { commandOf } from '../../task/index.ts'
+import { executionIdOf } from './execution-spec.ts'
+import type { WorkerAttempt } from './worker-attempt.ts'
+
+/**
+ * The unfinished attempts at this worker, indexed by every key that they are looked up by, so that no message searches
+ * all of them.
+ */
+export class AttemptTable {
+  private readonly byKey = new Map<string, WorkerAttempt>()
+  private readonly byLease = new Map<LeaseId, WorkerAttempt>()
+  private readonly bySubmitter = new Map<PeerId, Set<WorkerAttempt>>()
+  /** Attempts that have not ended. */
+  readonly live = new Set<WorkerAttempt>()
+  /** Attempts that may have something due. `tick` removes those that no longer have. */
+  readonly timed = new Set<WorkerAttempt>()
+  /** Attempts whose results wait to be acknowledged, in the order of their ends. */
+  readonly ended = new Set<WorkerAttempt>()
+
+  /** An execution of the asker, or for an admin also a shared one of another machine. */
+  running(execution: string, asker: PeerId, isAdmin = false): WorkerAttempt | undefined {
+    return [...this.live].find(
+      ({ task: { submitter, record } }) =>
+        (submitter === asker || (isAdmin && record.shared !== undefined)) &&
+        executionIdOf(record) === execution,
+    )
+  }
+
+  /** Commands that run inside this one. */
+  inside({ task: { record } }: WorkerAttempt): readonly WorkerAttempt[] {
+    const around = executionIdOf(record)
+    return [...this.live].filter(
+      ({
+        task: {
+          record: { work },
+        },
+      }) => work !== undefined && commandOf(work)?.inside === around,
+    )
+  }
+
+  add(attempt: WorkerAttempt): void {
+    const { submitter, record } = attempt.task
+    this.byKey.set(attempt.key, attempt)
+    if (record.leaseId !== undefined) this.byLease.set(record.leaseId, attempt)
+    const siblings = this.bySubmitter.get(submitter)
+    if (siblings === undefined) this.bySubmitter.set(submitter, new Set([attempt]))
+    else siblings.add(attempt)
+    ;(attempt.ended ? this.ended : this.live).add(attempt)
+    this.timed.add(attempt)
+  }
+
+  hasEnded(attempt: WorkerAttempt): void {
+    if (!this.live.delete(attempt)) return
+    this.ended.add(attempt)
+    // Results are relayed in the order of their ends, so the attempt also moves to the end of its submitter's list.
+    const siblings = this.bySubmitter.get(attempt.task.submitter)
+    siblings?.delete(attempt)
+    siblings?.add(attempt)
+  }
+
+  remove(attempt: WorkerAttempt): void {
+    const { submitter, record } = attempt.task
+    this.byKey.delete(attempt.key)
+    if (record.leaseId !== undefined) this.byLease.delete(record.leaseId)
+    this.live.delete(attempt)
+    this.ended.delete(attempt)
+    this.timed.delete(attempt)
+    const siblings = this.bySubmitter.get(submitter)
+    siblings?.delete(attempt)
+    if (siblings?.size === 0) this.bySubmitter.delete(submitter)
+  }
+
+  get(key: string): WorkerAttempt | undefined {
+    return this.byKey.get(key)
+  }
+
+  underLease(leaseId: LeaseId): WorkerAttempt | undefined {
+    return this.byLease.get(leaseId)
+  }
+
+  of(submitter: PeerId): Iterable<WorkerAttempt> {
+    return [...(this.bySubmitter.get(submitter) ?? [])]
+  }
+
+  /** The nodes that wait for a result or for output of this worker. */
+  submitters(): Iterable<PeerId> {
+    return this.bySubmitter.keys()
+  }
+}

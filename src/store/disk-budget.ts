@@ -1,0 +1,174 @@
+/**
+ * Space on the disk that the database of a node shares with the output of tasks (ADR 0031). The output gives way:
+ * before more output is written, and when the database finds the disk full, the oldest output is removed until
+ * `LIMITS.diskReserveBytesMax` are free. Output for which there is still no space is not kept. A database without space
+ * waits until there is some, because a node that ended instead could not start again.
+ */
+import { statfs } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { CodedError, LIMITS } from '../base/index.ts'
+
+/** The space of a disk, in bytes. */
+export interface DiskSpace {
+  readonly free: number
+  readonly total: number
+}
+
+interface DiskBudgetInit {
+  /** Names the disk in errors. */
+  readonly path: string
+  readonly measure: () => Promise<DiskSpace>
+  /** Waits between two polls of a full disk. */
+  readonly pause?: () => Promise<void>
+  /** Called when the database begins to wait for space. Without this callback the write fails instead. */
+  readonly onFull?: ((error: CodedError) => void) | undefined
+}
+
+/**
+ * Removes the oldest output of one folder.
+ * @returns the number of bytes; 0 when there is no output left.
+ */
+type RemoveOldest = () => Promise<number>
+
+/** A small disk holds a small database, so this part of the disk is enough as the reserve. */
+const RESERVE_PART = 1 / 4
+/** The part of the reserve that a database needs to continue. */
+const RETRY_PART = 1 / 8
+const POLL_MS = 1000
+
+export class DiskBudget {
+  private readonly init: DiskBudgetInit
+  /** In the order in which they give way. */
+  private readonly removers: RemoveOldest[] = []
+  private making: Promise<Made> | undefined
+  private madeAt = Number.NEGATIVE_INFINITY
+  private isClosing = false
+
+  constructor(init: DiskBudgetInit) {
+    this.init = init
+  }
+
+  /** Observes the disk that holds the folder `path`. */
+  static of(path: string, onFull?: DiskBudgetInit['onFull']): DiskBudget {
+    return new DiskBudget({ path, measure: () => spaceOf(path), onFull })
+  }
+
+  add(removeOldest: RemoveOldest): void {
+    this.removers.push(removeOldest)
+  }
+
+  /**
+   * Removes old output until the reserve is free.
+   * @returns whether the reserve is free. Only then may more output be written.
+   */
+  async make(): Promise<boolean> {
+    return (await this.makeOnce()).isThere
+  }
+
+  /**
+   * Called before a database is opened, because opening writes to several files. @throws CodedError `store.full` when
+   * the caller does not wait
+   */
+  async ready(): Promise<void> {
+    await this.make()
+    await this.untilWritten(async () => {
+      if (!(await this.hasSome())) throw new CodedError('store.full', { path: this.init.path })
+    })
+  }
+
+  /**
+   * Called before each write of the database. Checks the disk at most once a second, because other programs fill it
+   * too.
+   */
+  async keep(): Promise<void> {
+    if (performance.now() - this.madeAt > POLL_MS) await this.make()
+  }
+
+  /**
+   * Repeats `write` while it finds the disk full, so `write` must be repeatable.
+   * @throws CodedError `store.full` when the caller does not wait; also every other error of `write`
+   */
+  async untilWritten<Value>(write: () => Promise<Value>): Promise<Value> {
+    for (let isTold = false; ; ) {
+      try {
+        return await write()
+      } catch (thrown) {
+        if (!isFull(thrown)) throw thrown
+        if ((await this.makeOnce()).freed > 0) continue
+        const { path, onFull } = this.init
+        const error = new CodedError('store.full', { path }, { cause: thrown })
+        if (onFull === undefined || this.isClosing) throw error
+        if (!isTold) onFull(error)
+        isTold = true
+        await this.someSpace()
+      }
+    }
+  }
+
+  /** The node stops: a write that finds no space fails from now on. */
+  stopWaiting(): void {
+    this.isClosing = true
+  }
+
+  private makeOnce(): Promise<Made> {
+    this.making ??= this.reclaim().finally(() => {
+      this.making = undefined
+    })
+    return this.making
+  }
+
+  private async reclaim(): Promise<Made> {
+    this.madeAt = performance.now()
+    const { free, total } = await this.space()
+    const reserve = reserveOf(total)
+    let freed = 0
+    // Removed bytes count as free at once, because some file systems report them late.
+    for (const remove of this.removers)
+      for (let bytes = 1; bytes > 0 && free + freed < reserve; freed += bytes) bytes = await remove()
+    return { isThere: free + freed >= reserve, freed }
+  }
+
+  /**
+   * Waits until there seems to be space. A quota does not show in the free space of the file system, so under a quota
+   * the write is simply tried again.
+   */
+  private async someSpace(): Promise<void> {
+    do await (this.init.pause?.() ?? sleep(POLL_MS))
+    while (!this.isClosing && !(await this.hasSome()))
+  }
+
+  private async hasSome(): Promise<boolean> {
+    return isEnough(await this.space())
+  }
+
+  /**
+   * When the free space is unknown, it counts as unlimited, and the writes themselves show whether the disk is full.
+   */
+  private async space(): Promise<DiskSpace> {
+    return await this.init.measure().catch(() => ({ free: Number.POSITIVE_INFINITY, total: 0 }))
+  }
+}
+
+interface Made {
+  readonly isThere: boolean
+  readonly freed: number
+}
+
+async function spaceOf(path: string): Promise<DiskSpace> {
+  const { bavail, blocks, bsize } = await statfs(path)
+  return { free: bavail * bsize, total: blocks * bsize }
+}
+
+/** Whether a database on the disk of `path` has to wait for space. */
+export const isDiskFull = async (path: string): Promise<boolean> => !isEnough(await spaceOf(path))
+
+const isEnough = ({ free, total }: DiskSpace): boolean => free >= reserveOf(total) * RETRY_PART
+
+const reserveOf = (total: number): number => Math.min(LIMITS.diskReserveBytesMax, total * RESERVE_PART)
+
+/** LevelDB reports a full disk only in the text of its errors. */
+function isFull(thrown: unknown): boolean {
+  if (!(thrown instanceof Error)) return false
+  if (thrown instanceof CodedError && thrown.code === 'store.full') return true
+  return /no space left|quota exceeded|ENOSPC|EDQUOT/i.test(thrown.message) || isFull(thrown.cause)
+}

@@ -1,0 +1,51 @@
+import type { Change } from './batch-writer.ts'
+import type { Engine } from './engine.ts'
+import type { Ledger } from './ledger.ts'
+import { RecordSet } from './record-set.ts'
+
+/**
+ * Why the group must take a node back before the node may take part. `lost`: its store was created anew (`rebuild.ts`).
+ * `older`: its store is sound, but older than what its peers remember of the node (ADR 0027).
+ */
+export type RejoinReason = 'lost' | 'older'
+
+const OLDER = new TextEncoder().encode('older' satisfies RejoinReason)
+
+/**
+ * Records on the disk that this store has forgotten votes or entries. The node may not take part until the group has
+ * removed it from its configuration, even after a restart.
+ */
+export class RejoinMarker {
+  private readonly records: RecordSet
+  reason: RejoinReason | undefined
+
+  private constructor(records: RecordSet, reason: RejoinReason | undefined) {
+    this.records = records
+    this.reason = reason
+  }
+
+  /** @throws CodedError `store.corrupt` */
+  static async open(engine: Engine, ledger: Ledger): Promise<RejoinMarker> {
+    const records = await RecordSet.open(engine, 'rejoin', ledger)
+    const marker = (await records.load()).get('')
+    return new RejoinMarker(records, marker && (marker.length === 0 ? 'lost' : 'older'))
+  }
+
+  set(reason: RejoinReason): Change {
+    return this.change(reason)
+  }
+
+  clear(): Change {
+    return this.change(undefined)
+  }
+
+  private change(reason: RejoinReason | undefined): Change {
+    const value = reason && (reason === 'older' ? OLDER : new Uint8Array())
+    const change = this.records.change([{ name: '', value }])
+    const accept = () => {
+      this.reason = reason
+      return change.accept()
+    }
+    return { operations: change.operations, accept }
+  }
+}
