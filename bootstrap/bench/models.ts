@@ -79,7 +79,9 @@ export async function reportModels(bench: Bench): Promise<Report> {
     return { firstTokenOverheadMs, tokensPerSecondShare, cpuTokensPerSecondShare }
   }
   const ours = {
-    ...{ ...statisticsOf('one node', here), twoNodes: statisticsOf('two nodes', other), server },
+    ...statisticsOf('one node', here),
+    twoNodes: statisticsOf('two nodes', other),
+    server,
     ...(canSplit && { split: await measureSplit(bench, deskUrl) }),
   }
   if (peer === undefined) return { ours, peer: null, ratio: null }

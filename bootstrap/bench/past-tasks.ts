@@ -41,11 +41,18 @@ function drawTask(random: Random, createdUnixMs: number, nowUnixMs: number): Tas
   const tookMs = Math.round(1000 * ((10 * DAY_MS) / 1000) ** (random.float() ** 4))
   return {
     taskId: taskId(`${random.integer(10_000_000, 56_000_000)}${random.integer(1_000_000, 9_000_000)}`),
-    ...{ argv, name: pick(NAMES), attached: false, state, node: pick(NODES) as NodeId },
+    argv,
+    name: pick(NAMES),
+    attached: false,
+    state,
+    node: pick(NODES) as NodeId,
     createdUnixMs: unixMs(createdUnixMs),
     endedUnixMs: unixMs(Math.min(createdUnixMs + tookMs, nowUnixMs - EVERY_MS / 2)),
     exitCode: { completed: 0, failed: 1, cancelled: undefined }[state],
-    ...{ leaseId: undefined, reason: undefined, signal: undefined, error: undefined },
+    leaseId: undefined,
+    reason: undefined,
+    signal: undefined,
+    error: undefined,
   }
 }
 
@@ -56,7 +63,10 @@ function* arrayOf(task: TaskView): Generator<TaskView> {
   for (let at = 1; at <= size; at += 1) {
     const createdUnixMs = unixMs(task.createdUnixMs + 10 * at)
     yield {
-      ...{ ...whole, name: `${name}[${at}]`, partOf: task.taskId, createdUnixMs },
+      ...whole,
+      name: `${name}[${at}]`,
+      partOf: task.taskId,
+      createdUnixMs,
       taskId: taskId(`${Number(task.taskId) + at}`),
       endedUnixMs: unixMs(Math.max(createdUnixMs, present(task.endedUnixMs, 'an end'))),
     }

@@ -99,9 +99,15 @@ export class EngineLab {
 
   get env(): Readonly<Record<string, string>> {
     return {
-      ...{ PATH, HOME: this.home, USER: 'lab', TMPDIR: '/tmp', XDG_RUNTIME_DIR: '/run/user/lab' },
-      ...{ XDG_CONFIG_HOME: join(this.home, '.config'), XDG_DATA_HOME: join(this.home, 'data') },
-      ...{ DOCKER_HOST: 'unix:///run/lab-docker.sock', NODE_COMPILE_CACHE: join(this.home, 'compile-cache') },
+      PATH,
+      HOME: this.home,
+      USER: 'lab',
+      TMPDIR: '/tmp',
+      XDG_RUNTIME_DIR: '/run/user/lab',
+      XDG_CONFIG_HOME: join(this.home, '.config'),
+      XDG_DATA_HOME: join(this.home, 'data'),
+      DOCKER_HOST: 'unix:///run/lab-docker.sock',
+      NODE_COMPILE_CACHE: join(this.home, 'compile-cache'),
     }
   }
 

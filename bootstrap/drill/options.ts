@@ -53,8 +53,10 @@ export function readOptions(argv: readonly string[]): CellOptions<Step, Fault> {
   const blocker = labBlocker()
   if (blocker !== undefined) throw new DrillFailure(`--engine: ${blocker}`)
   const options = readCells(argv.toSpliced(at, 2), {
-    ...{ steps: STEPS, faults: [...FAULTS, ...ENGINE_FAULTS] },
-    ...{ usualSteps: CONTAINER_STEPS, usualFaults: CONTAINER_FAULTS },
+    steps: STEPS,
+    faults: [...FAULTS, ...ENGINE_FAULTS],
+    usualSteps: CONTAINER_STEPS,
+    usualFaults: CONTAINER_FAULTS,
   })
   // All machines share the engine, and a fault of it would reach every mesh.
   return { ...options, engine, lanes: 1 }

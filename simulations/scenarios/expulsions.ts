@@ -41,7 +41,8 @@ export const expulsions: Scenario = {
       leases: { keys: 2, ttlMs: LEASE_TTL_MS, pauseMs: more > 0 ? 800 : 2500 },
       tasks: { pauseMs: 5000, workMsMax: 1000, kinds: 'work' },
       // A machine that took over and then lost its power waits until its former process has certainly ended, and then for leases.
-      ...{ grantWithinMs: 11_000, restWithinMs: 16_000 },
+      grantWithinMs: 11_000,
+      restWithinMs: 16_000,
       safetyMs: more > 0 ? SAFETY_MS + 1000 : SAFETY_MS,
       faults: [...theft, ...drawLosses(random.fork(), machines, stolen), ...others].sort(
         (a, b) => a.atMs - b.atMs,
@@ -91,8 +92,10 @@ function drawTheft(random: Random, machines: number, thief: number): readonly Ti
   perhaps(0.3, () => ({ kind: 'use-invite' }))
   for (let at = 0; at < 2; at++)
     perhaps(0.3, () => ({
-      ...{ kind: 'away', machine: random.integer(0, machines - 1) },
-      ...{ forMs: random.integer(500, 6000), days: random.integer(30, 300) },
+      kind: 'away',
+      machine: random.integer(0, machines - 1),
+      forMs: random.integer(500, 6000),
+      days: random.integer(30, 300),
     }))
   const typed = faults.find(({ fault }) => fault.kind === 'expel' && fault.machine === desk)
   if (typed === undefined || random.float() > 0.3) return faults

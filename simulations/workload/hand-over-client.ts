@@ -70,7 +70,10 @@ export class HandOverClient {
     const isKeeperRequired = random.float() < KEEPER_REQUIRED_PART
     const request = {
       argv: ['work', String(isCancelled ? ENDLESS_MS : random.integer(1, WORK_MS_MAX)), 'obeys'],
-      ...{ on: undefined, cwd: undefined, env: {}, timeoutMs: undefined },
+      on: undefined,
+      cwd: undefined,
+      env: {},
+      timeoutMs: undefined,
       keeper: isKeeperRequired ? keeper.name : undefined,
     }
     const observe = keeping.noticeFor(task, request, keeper.peer)

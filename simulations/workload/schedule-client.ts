@@ -30,14 +30,12 @@ export class ScheduleClient {
       clock.jumpWall(now - clock.wall() + random.integer(0, CLOCKS_APART_MS_MAX))
     for (const name of this.names) {
       const settings = {
-        ...{
-          cron: '* * * * * *',
-          zone: 'UTC',
-          lateMs: 3_600_000,
-          env: {},
-          cwd: undefined,
-          timeoutMs: undefined,
-        },
+        cron: '* * * * * *',
+        zone: 'UTC',
+        lateMs: 3_600_000,
+        env: {},
+        cwd: undefined,
+        timeoutMs: undefined,
         argv: ['work', String(random.integer(1, WORK_MS_MAX)), 'obeys'],
         on: name === 's1' ? 'm2' : undefined,
       }

@@ -49,7 +49,10 @@ export class ExpulsionTap {
   private takesOver({ index, data }: Takeover, expelled: readonly PeerId[]): void {
     const machine = new AuthorityStateMachine({ appliedIndex: index, records: decodeSnapshot(data) })
     const leases = machine.leases().map(({ leaseId, scopeKey: key, holder, ttlMs, revocation }) => ({
-      ...{ leaseId, key, holder, ttlMs },
+      leaseId,
+      key,
+      holder,
+      ttlMs,
       isRevoked: revocation !== undefined,
     }))
     this.observe({ type: 'took-over', node: this.node, index, expelled, leases })

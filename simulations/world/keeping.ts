@@ -38,7 +38,9 @@ export class Keeping {
       await submitter.submit({ ...request, attached: false }).accepted
     const shared = { rpc, meta, clock, scheduler, submit, logger: silentLogger }
     this.keeper = new Keeper({
-      ...{ ...shared, submitter, self: init.name as NodeId },
+      ...shared,
+      submitter,
+      self: init.name as NodeId,
       blocker: () => (init.lends() ? undefined : 'it does not lend itself'),
       remembered: (id) => this.history.get(id),
     })
@@ -62,19 +64,27 @@ export class Keeping {
     const { node, clock, name } = this.init
     const now = clock.wall()
     return {
-      ...{ taskId, atUnixMs: now, state: 'offered', request },
+      taskId,
+      atUnixMs: now,
+      state: 'offered',
+      request,
       keeper: { peer: keeper, name: node.rpc.nameOf(keeper) as NodeId },
       offer: { taskId, idempotencyKey: `key${taskId}`, request },
       task: {
-        ...{ taskId, argv: request.argv, attached: false, state: 'queued', source: 'note' },
-        ...{ typedOn: name as NodeId, createdUnixMs: now, endedUnixMs: undefined, node: undefined },
-        ...{
-          leaseId: undefined,
-          reason: undefined,
-          exitCode: undefined,
-          signal: undefined,
-          error: undefined,
-        },
+        taskId,
+        argv: request.argv,
+        attached: false,
+        state: 'queued',
+        source: 'note',
+        typedOn: name as NodeId,
+        createdUnixMs: now,
+        endedUnixMs: undefined,
+        node: undefined,
+        leaseId: undefined,
+        reason: undefined,
+        exitCode: undefined,
+        signal: undefined,
+        error: undefined,
       },
     }
   }

@@ -354,7 +354,9 @@ export class Machine implements Endpoint {
       orderKeys: ORDER_KEYS,
       registry,
       ownRecord: (runningTasks) => ({
-        ...{ id: this.name, capabilities: {}, version: '0' },
+        id: this.name,
+        capabilities: {},
+        version: '0',
         last_seen_unix_ms: process.wall(),
         remote_execute: config.remote.lends,
         running_tasks: runningTasks,
@@ -371,7 +373,11 @@ export class Machine implements Endpoint {
     node.hooks.add(schedules)
     life.schedules = schedules.service
     life.keeping = new Keeping({
-      ...{ name: this.name, node, clock: process, scheduler: process, lends: () => this.isKeeper },
+      name: this.name,
+      node,
+      clock: process,
+      scheduler: process,
+      lends: () => this.isKeeper,
       meta: watchNotices(this.peer, stores.meta, (fact) => !process.isOver && this.init.observe(fact)),
     })
     life.stores = stores

@@ -14,7 +14,9 @@ const WORDS: Readonly<Record<string, string>> = {
   ENOSPC: 'the disk is full',
   EIO: 'the disk reports an error',
   // Node.js has no name for EDEADLK, which is 11 on macOS and 35 on Linux.
-  ...{ 'Unknown system error -11': EVICTED, 'Unknown system error -35': EVICTED, EDEADLK: EVICTED },
+  'Unknown system error -11': EVICTED,
+  'Unknown system error -35': EVICTED,
+  EDEADLK: EVICTED,
 }
 
 /** Tells why a file cannot be read or written: in words, or with the code of the system if it is a rare one. */

@@ -172,7 +172,11 @@ export class TrackedExecution implements FedExecution {
     sawContainer,
   }: EndedEvent): void {
     this.finish({
-      ...{ exitCode, signal, cause, quiet, processes },
+      exitCode,
+      signal,
+      cause,
+      quiet,
+      processes,
       ...(left === undefined ? {} : { left }),
       ...(remaining === undefined ? {} : { remaining }),
       ...(error === undefined ? {} : { error }),

@@ -97,7 +97,11 @@ export function amdCards(root: string): readonly AmdCard[] {
     const uuid = isUnique ? `GPU-${uniqueId}` : address
     const pciId = (folder && fieldsOf(textIn(folder, 'uevent')).get('PCI_ID')) ?? `1002:${kfd?.deviceId}`
     return {
-      ...{ address, uuid, folder, kfd, pciId: pciId.toLowerCase() },
+      address,
+      uuid,
+      folder,
+      kfd,
+      pciId: pciId.toLowerCase(),
       name: nameOf(root, folder, pciId.toLowerCase(), kfd),
       selector: kfd && (isUnique && kfd.uniqueId === uniqueId ? uuid : String(counted.indexOf(kfd))),
       isIntegrated: folder !== undefined && isApu(folder),

@@ -68,7 +68,10 @@ export function drmClients(root: string): readonly DrmClient[] {
     const bytesIn = (region: string): number =>
       bytesOf(fields.get(`drm-resident-${region}`) ?? fields.get(`drm-memory-${region}`))
     clients.set(`${address} ${fields.get('drm-client-id') ?? pid}`, {
-      ...{ pid: Number(pid), address, vramBytes: bytesIn('vram'), gttBytes: bytesIn('gtt') },
+      pid: Number(pid),
+      address,
+      vramBytes: bytesIn('vram'),
+      gttBytes: bytesIn('gtt'),
       hasDrawn: Number.parseInt(fields.get('drm-engine-gfx') ?? '0', 10) > 0,
     })
   }

@@ -20,7 +20,11 @@ export async function whoAnswers<Peer extends { peer: PeerId; addresses: readonl
   const settings = { ...DEFAULT_SETTINGS, addressDialTimeoutMs: patienceMs, dialTimeoutMs: 2 * patienceMs }
   const dialler = new Dialler(settings)
   const host = await createHost({
-    ...{ scopeId, settings, dialler, listen: [], announce: [] },
+    scopeId,
+    settings,
+    dialler,
+    listen: [],
+    announce: [],
     privateKey: privateKeyOfSeed(randomBytes(32)),
     gate: {
       denyOutboundEncryptedConnection: (remote) => {

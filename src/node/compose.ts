@@ -83,8 +83,20 @@ export async function compose(
   const { search, networks } = connect(opened, { node, network, listening, readConfig })
   const switchControl = createSwitchControl(opened, node, network, () => followMeshSwitch(network, listening))
   const core = new LocalControl({
-    ...{ ...opened, ...execution, node, listening, networks, enrolment, words, switchControl, readConfig },
-    ...{ self: identity, version: VERSION, facadeUrls, peerAddresses, seenBefore: seenBefore(events) },
+    ...opened,
+    ...execution,
+    node,
+    listening,
+    networks,
+    enrolment,
+    words,
+    switchControl,
+    readConfig,
+    self: identity,
+    version: VERSION,
+    facadeUrls,
+    peerAddresses,
+    seenBefore: seenBefore(events),
     expelling: new Expelling({ ...opened, node }),
     stop: () => void lifecycle.stop(),
   })
@@ -99,8 +111,21 @@ export async function compose(
   control.add(CORE_CALLS, core)
   const services = new Map<NodeFeature, unknown>()
   const host = {
-    ...{ ...opened, ...execution, node, network, listening, search, networks, awake, switchControl },
-    ...{ control, core, features, taskOptions, facadeUrls, readConfig },
+    ...opened,
+    ...execution,
+    node,
+    network,
+    listening,
+    search,
+    networks,
+    awake,
+    switchControl,
+    control,
+    core,
+    features,
+    taskOptions,
+    facadeUrls,
+    readConfig,
     onStop: (step) => lifecycle.onStop(step),
     use: (feature) => services.get(feature) as never,
   } satisfies Host
@@ -113,13 +138,11 @@ export async function compose(
   }
   const facade = createFacade({
     ...Object.assign({}, ...hooks.all('facade')),
-    ...{
-      words,
-      rate: config.facade.rate,
-      tls: config.facade.tls,
-      clock: opened.clock,
-      logger: opened.logger,
-    },
+    words,
+    rate: config.facade.rate,
+    tls: config.facade.tls,
+    clock: opened.clock,
+    logger: opened.logger,
     enrol: auditedEnrol((request, from) => enrolment.enrol(request, from), opened.audit),
     ownAddresses: reachableAddresses,
     mayBeGuest: hooks.one('guests')?.mayBeGuest,
@@ -159,10 +182,16 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     ...opened,
     savedLog: await stores.log.load(),
     savedState: await stores.state.load(),
-    ...{ transport: network, streams: network.streams, freePort },
-    ...{ executor: execution.executor, functions: execution.functions },
-    ...{ images: execution.images, loginPath: execution.loginPath },
-    ...{ devices: execution.gpus, machine: execution.meter, limitBlockers: delegation.blockers },
+    transport: network,
+    streams: network.streams,
+    freePort,
+    executor: execution.executor,
+    functions: execution.functions,
+    images: execution.images,
+    loginPath: execution.loginPath,
+    devices: execution.gpus,
+    machine: execution.meter,
+    limitBlockers: delegation.blockers,
     random: random.fork(),
     taskIds: unpredictableTaskIds,
     keepGeneration: (life) => keepGeneration(stores.meta, life),
@@ -254,7 +283,10 @@ export function createKeepAwake(
   takeLock: TakeLock,
 ): KeepAwake {
   const awake = new KeepAwake({
-    ...{ isOn: config.keepsAwake, scheduler, takeLock, isOnBattery },
+    isOn: config.keepsAwake,
+    scheduler,
+    takeLock,
+    isOnBattery,
     beforeSleep: () => binder.bindAll(),
     whileDenied: () =>
       needsPolkitRule() && worker.warnOnce(sleepWarning(identity.nodeId), LIMITS.sleepLockWorkMsMin),

@@ -119,7 +119,9 @@ function createGpus(init: OpenedNode, guardian: GuardianClient): Pick<ExecutionP
   const watches = GPU_KINDS.map(
     (kind) =>
       new DeviceWatch({
-        ...{ ...common, scheduler, kind },
+        ...common,
+        scheduler,
+        kind,
         driver: drivers[kind],
         desktopMib: config.gpuDesktopMib,
         livesAs: (pid) => readProcess(pid)?.startTicks,

@@ -89,7 +89,10 @@ export async function openNode(
   const switches = new Switches(dataDir, config)
   const hooks = new HookSet()
   return {
-    ...{ dataDir, config, switches, hooks },
+    dataDir,
+    config,
+    switches,
+    hooks,
     isolation: {
       isCut: () => !switches.isOn('mesh') || hooks.one('absence')?.isCut === true,
       warnings: () => [...switches.warnings(), ...(hooks.one('absence')?.warnings() ?? [])],

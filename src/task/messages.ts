@@ -247,7 +247,9 @@ export const outcomeSchema = z.object({
   /** Additive: what the command made or changed in the uploaded folder. The worker keeps it for the submitter. */
   files: z
     .object({
-      ...{ files: count, bytes: count, deleted: count },
+      files: count,
+      bytes: count,
+      deleted: count,
       /** New folders without content, and what stays in the copy. */
       folders: count.optional(),
       stays: z

@@ -261,7 +261,13 @@ export class OfferedTask {
     this.releaseKept()
     const { idempotencyKey, taskId, submitter, leaseId, serial, starts, endNumber, outcome } = this.current
     this.current = {
-      ...{ idempotencyKey, taskId, submitter, leaseId, serial, starts, endNumber },
+      idempotencyKey,
+      taskId,
+      submitter,
+      leaseId,
+      serial,
+      starts,
+      endNumber,
       state: 'finished',
       runs: [],
       finishedUnixMs: this.now,

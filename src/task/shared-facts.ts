@@ -31,6 +31,10 @@ export const sharedFactsOf = (
   { name, partOf, typedOn, createdUnixMs, retries }: TaskRecord,
   { outputBase }: Attempt,
 ): SharedFacts => ({
-  ...{ name, part_of: partOf, typed_on: typedOn, created_unix_ms: createdUnixMs, output_base: outputBase },
+  name,
+  part_of: partOf,
+  typed_on: typedOn,
+  created_unix_ms: createdUnixMs,
+  output_base: outputBase,
   has_retry: retries !== undefined && retries.failedOn.length < retries.max,
 })

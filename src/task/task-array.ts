@@ -17,7 +17,9 @@ const RANGES_SHOWN_CHARS_MAX = 200
 
 export const newArray = (list: Omit<TaskArray, 'next' | 'open' | 'failed'>): TaskArray => ({
   ...list,
-  ...{ next: 0, open: [], failed: [] },
+  next: 0,
+  open: [],
+  failed: [],
 })
 
 /** From then on the array ends only with its last member. */

@@ -4,7 +4,9 @@ import { logIndex, type PeerId, unixMs } from '../../src/base/index.ts'
 
 test('a second takeover replaces the wait of the first one, whose end would free the key', () => {
   const wait = (holder: string, ttlMs: number) => ({
-    ...{ holder: holder as PeerId, ttlMs, grantedUnixMs: unixMs(1) },
+    holder: holder as PeerId,
+    ttlMs,
+    grantedUnixMs: unixMs(1),
   })
   const empty = new AuthorityStateMachine({ appliedIndex: logIndex(0), records: new Map() })
   const first = empty.snapshotForTakeover(logIndex(1000), wait('ada', 5000), unixMs(1))

@@ -45,9 +45,20 @@ test('without a terminal, expel needs --yes, and never takes this machine', asyn
 test('expel names everything that ended, and everything that is left to do', async () => {
   const control = new FakeControl()
   control.expulsion.outcome = {
-    ...{ expelled: [ATTIC], confirmed: [], silent: [NAS], outdated: [DESK], tasks: 2, invites: 1 },
-    ...{ leasesEndInMs: 30_300, orders: [{ node: NAS, field: 'quarantine' }], returning: [NAS] },
-    ...{ isHeard: false, repeatOn: NAS, votes: 'stopped', missingVoters: [NAS], takeover: undefined },
+    expelled: [ATTIC],
+    confirmed: [],
+    silent: [NAS],
+    outdated: [DESK],
+    tasks: 2,
+    invites: 1,
+    leasesEndInMs: 30_300,
+    orders: [{ node: NAS, field: 'quarantine' }],
+    returning: [NAS],
+    isHeard: false,
+    repeatOn: NAS,
+    votes: 'stopped',
+    missingVoters: [NAS],
+    takeover: undefined,
   }
   const { out } = await cli(['expel', 'attic', '--yes'], { control })
   for (const line of [
@@ -69,7 +80,12 @@ test('expel names everything that ended, and everything that is left to do', asy
 test('expel tells who takes over when the only voter is lost, what that waives, and until when tasks wait', async () => {
   const control = new FakeControl()
   const takeover = {
-    ...{ by: DESK, isHere: true, silent: [NAS], waitMs: 90_000, voters: [ATTIC], lostVoters: [ATTIC] },
+    by: DESK,
+    isHere: true,
+    silent: [NAS],
+    waitMs: 90_000,
+    voters: [ATTIC],
+    lostVoters: [ATTIC],
   }
   control.expulsion.plan = { ...control.expulsion.plan, votes: 'stopped', takeover }
   control.expulsion.outcome = { ...control.expulsion.outcome, takeover }

@@ -50,8 +50,11 @@ test('typed options win over the project file, and `--env` over `--secret` over 
   expect(request?.env).toEqual({ A: 'typed', G: 'project' })
   expect(request?.secretValues).toEqual({ B: 'shell', D: 'file', E: 'project' })
   expect(request?.secrets).toEqual({
-    ...{ B: 'shell', C: 'store', F: 'store' },
-    ...{ D: join(cwd, 'typed.env'), E: join(cwd, 'project.env') },
+    B: 'shell',
+    C: 'store',
+    F: 'store',
+    D: join(cwd, 'typed.env'),
+    E: join(cwd, 'project.env'),
   })
 })
 

@@ -22,12 +22,20 @@ const LEFT_OUT: readonly LeftOutView[] = [
 ]
 const FOLDER = { files: 214, bytes: 3_100_000, leftOut: [...LEFT_OUT] }
 const HOME: NonNullable<NonNullable<TaskView['folder']>['home']> = {
-  ...{ state: 'home', files: 2, bytes: 1_200_000_000, names: ['runs/7/model.pt', 'runs/7/loss.csv'] },
-  ...{ beside: [], stayed: [] },
+  state: 'home',
+  files: 2,
+  bytes: 1_200_000_000,
+  names: ['runs/7/model.pt', 'runs/7/loss.csv'],
+  beside: [],
+  stayed: [],
 }
 const RUNNING = stateEvent({ state: 'running', node: ATTIC, leaseId: 97 as LeaseId })
 const moved = (bytes: number): FilesMoved => ({
-  ...{ way: 'out', files: 31, filesTotal: 240, bytes, bytesTotal: 9_400_000_000 },
+  way: 'out',
+  files: 31,
+  filesTotal: 240,
+  bytes,
+  bytesTotal: 9_400_000_000,
 })
 
 function running(...events: readonly RunEvent[]): FakeControl {
@@ -54,7 +62,8 @@ it('run tells what goes along, where the command runs, and what came home', asyn
     end,
   )
   expect(await cli(['run', '--files', '--', 'train'], { control })).toEqual({
-    ...{ code: 0, out: 'epoch 1\n' },
+    code: 0,
+    out: 'epoch 1\n',
     err: [
       'populi: 214 files (3.1 MB) go along; left out: .git (412 MB), .venv (2.8 GB), data (9.4 GB; .gitignore names it, `--with data` uploads it)',
       'populi: task 81 running on attic, lease 97',

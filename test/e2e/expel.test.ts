@@ -117,7 +117,10 @@ it('everything that it had open ends on all machines that can be reached', async
 
   await expect(desk.cli(['expel', 'attic'])).rejects.toThrow('--yes')
   expect(await desk.json(outcome, ['expel', 'attic', '--yes'])).toMatchObject({
-    ...{ expelled: ['attic'], confirmed: ['nas'], silent: ['box'], votes: 'enough' },
+    expelled: ['attic'],
+    confirmed: ['nas'],
+    silent: ['box'],
+    votes: 'enough',
   })
   const isAllOver = async () =>
     (await Promise.all(ids.map(processesOf))).flat().length === 0 && (await page(localPort)) === 'closed'

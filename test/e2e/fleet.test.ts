@@ -25,13 +25,11 @@ it('2 real nodes: files that a cancelled task has left, and an HTTP client, depe
   const begun = join(mesh.folder, 'begun')
   const { taskId } = await desk.submit({
     argv: ['sh', '-c', 'echo 1 > made; touch "$0"; exec sleep 600', begun],
-    ...{
-      on: 'attic',
-      cwd: undefined,
-      env: {},
-      timeoutMs: undefined,
-      folder: { path, also: [], deletes: false },
-    },
+    on: 'attic',
+    cwd: undefined,
+    env: {},
+    timeoutMs: undefined,
+    folder: { path, also: [], deletes: false },
   })
   await expect.poll(() => existsSync(begun)).toBe(true)
   await desk.cancel(taskId)

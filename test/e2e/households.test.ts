@@ -40,54 +40,52 @@ interface Household {
 const HOUSEHOLDS: readonly Household[] = [
   {
     title: 'desktop (founder) and laptop',
-    ...{
-      machines: ['desk', 'laptop'],
-      voters: ['desk'],
-      worker: 'desk',
-      submitter: 'laptop',
-      way: 'SIGKILL',
-    },
+    machines: ['desk', 'laptop'],
+    voters: ['desk'],
+    worker: 'desk',
+    submitter: 'laptop',
+    way: 'SIGKILL',
   },
   {
     title: 'laptop (founder) and desktop',
-    ...{
-      machines: ['laptop', 'desk'],
-      voters: ['desk'],
-      worker: 'desk',
-      submitter: 'laptop',
-      way: 'SIGTERM',
-    },
+    machines: ['laptop', 'desk'],
+    voters: ['desk'],
+    worker: 'desk',
+    submitter: 'laptop',
+    way: 'SIGTERM',
   },
   {
     title: 'laptop while the only voter is off',
-    ...{
-      machines: ['desk', 'laptop'],
-      voters: ['desk'],
-      worker: 'laptop',
-      submitter: 'desk',
-      way: 'SIGKILL',
-    },
+    machines: ['desk', 'laptop'],
+    voters: ['desk'],
+    worker: 'laptop',
+    submitter: 'desk',
+    way: 'SIGKILL',
   },
   {
     title: 'desktop and two laptops',
     machines: ['laptop', 'laptop2', 'desk'],
-    ...{ voters: ['desk'], worker: 'desk', submitter: 'laptop', way: 'SIGSTOP' },
+    voters: ['desk'],
+    worker: 'desk',
+    submitter: 'laptop',
+    way: 'SIGSTOP',
   },
   {
     title: 'desktop and two laptops that vote',
     machines: ['laptop', 'laptop2', 'desk'],
-    ...{ voters: ['desk', 'laptop', 'laptop2'], worker: 'desk', submitter: 'laptop', way: 'SIGSTOP' },
+    voters: ['desk', 'laptop', 'laptop2'],
+    worker: 'desk',
+    submitter: 'laptop',
+    way: 'SIGSTOP',
   },
   {
     title: 'four machines, two voters off',
     machines: ['desk', 'nas', 'attic', 'shed'],
-    ...{
-      voters: ['attic', 'desk', 'nas'],
-      worker: 'shed',
-      awake: ['attic'],
-      submitter: 'desk',
-      way: 'SIGTERM',
-    },
+    voters: ['attic', 'desk', 'nas'],
+    worker: 'shed',
+    awake: ['attic'],
+    submitter: 'desk',
+    way: 'SIGTERM',
   },
 ]
 
@@ -182,7 +180,10 @@ describe.each(isShortRun ? HOUSEHOLDS.slice(0, 1) : HOUSEHOLDS)('$title', (house
     for (const [name, from, id] of submitted) {
       await from.cli(['wait', id])
       expect(await from.json(taskShape, ['task', id])).toMatchObject({
-        ...{ state: 'completed', node: worker, starts: 1, finalResults: 1 },
+        state: 'completed',
+        node: worker,
+        starts: 1,
+        finalResults: 1,
       })
       expect(await from.cli(['logs', id])).toBe(`${name} done\n`)
     }

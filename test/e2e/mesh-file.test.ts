@@ -50,7 +50,8 @@ it('1 machine: dev runs the same file offline and paused, follows its changes, a
   const env = {
     ...process.env,
     NODE_COMPILE_CACHE: join(mesh.folder, 'compile-cache'),
-    ...{ POPULI_DATA_DIR: mesh.get('desk').dataDir, POPULI_MESH_ENABLED: 'true' },
+    POPULI_DATA_DIR: mesh.get('desk').dataDir,
+    POPULI_MESH_ENABLED: 'true',
   }
   const call = async (program: string, ...words: string[]): Promise<string> =>
     (await promisify(execFile)(program, words, { cwd, env })).stdout

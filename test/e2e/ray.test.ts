@@ -89,9 +89,12 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
   function makeNode(name: string, host: Host): DemoNode {
     const address = machines.addressOf(name)
     const env = {
-      ...{ POPULI_PEER_HOST: address, POPULI_FACADE_HOST: address, POPULI_FACADE_LEGACY: 'false' },
+      POPULI_PEER_HOST: address,
+      POPULI_FACADE_HOST: address,
+      POPULI_FACADE_LEGACY: 'false',
       // Starting Ray can stall a small machine for longer than the short leases of the demo.
-      ...{ POPULI_LEASE_TTL_MS: '30000', POPULI_PLACEMENT_GROUPS: 'true' },
+      POPULI_LEASE_TTL_MS: '30000',
+      POPULI_PLACEMENT_GROUPS: 'true',
     }
     return new DemoNode(folder, name, env, { peer: 9846, facade: 9847 }, host.prefix)
   }

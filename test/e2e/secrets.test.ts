@@ -26,11 +26,9 @@ let values: string[]
 beforeAll(async () => {
   collector = await Collector.start()
   mesh = await TestMesh.form(['desk', 'laptop', 'attic'], (name) => ({
-    ...{
-      POPULI_LOG_LEVEL: 'debug',
-      VOX_MESH_CODEX_TELEMETRY: '1',
-      OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
-    },
+    POPULI_LOG_LEVEL: 'debug',
+    VOX_MESH_CODEX_TELEMETRY: '1',
+    OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
     ...(name === 'attic' && { POPULI_PROVIDER: 'runpod' }),
     ...(name === 'laptop' && { VOX_MESH_DEVICE_CLASS: 'laptop' }),
   }))

@@ -57,9 +57,15 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       gpus[name] = new ModelGpu(homeOf(name), [])
       const host = machines.addressOf(name)
       const own = {
-        ...{ ...modelsEnv(), ...gpus[name].env, HOME: homeOf(name), POPULI_PEER_HOST: host },
-        ...{ POPULI_FACADE_HOST: host, POPULI_FACADE_LEGACY: 'false' },
-        ...{ POPULI_MODELS_LISTEN: '9849', POPULI_MODELS_WAIT_MS: '240000', POPULI_LEASE_TTL_MS: '600000' },
+        ...modelsEnv(),
+        ...gpus[name].env,
+        HOME: homeOf(name),
+        POPULI_PEER_HOST: host,
+        POPULI_FACADE_HOST: host,
+        POPULI_FACADE_LEGACY: 'false',
+        POPULI_MODELS_LISTEN: '9849',
+        POPULI_MODELS_WAIT_MS: '240000',
+        POPULI_LEASE_TTL_MS: '600000',
       }
       return new DemoNode(folder, name, { ...own, ...env }, { peer: 9846, facade: 9847 }, machines.on(name))
     }

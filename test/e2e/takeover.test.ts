@@ -42,7 +42,8 @@ it('2 real nodes: leases are granted again, with higher tokens, and a task of th
   await rm(desk.dataDir, { recursive: true })
 
   expect(await attic.json(takeover, ['expel', 'desk', '--yes'])).toMatchObject({
-    ...{ votes: 'enough', takeover: { by: 'attic', isHere: true } },
+    votes: 'enough',
+    takeover: { by: 'attic', isHere: true },
   })
   const after = await tokenOf(attic)
   expect(after).toBeGreaterThan(before)

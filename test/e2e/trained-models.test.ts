@@ -84,7 +84,8 @@ describe.skipIf(!hasTools)('2 real nodes with trained models that desk starts', 
         .join('\n'),
     }
     mesh = await TestMesh.form(['laptop', 'desk'], (name) => ({
-      ...{ ...modelsEnv(), POPULI_LEASE_TTL_MS: '120000' },
+      ...modelsEnv(),
+      POPULI_LEASE_TTL_MS: '120000',
       ...(name === 'desk' ? ofDesk : { POPULI_MODELS_ALIASES: 'whisper-1=whisper' }),
     }))
     url = await addressOf(mesh.get('laptop'))

@@ -121,7 +121,10 @@ describe('a search', () => {
 /** An ordinary account has typed `sudo sleep`. The processes are made up. */
 describe('a command of root', () => {
   const info = (pid: number, parent: number, group: number, session: number): ProcessInfo => ({
-    ...{ pid, parent, group, session },
+    pid,
+    parent,
+    group,
+    session,
     startTicks: pid,
     alive: true,
   })

@@ -51,11 +51,18 @@ export class AmdTree {
     const render = `renderD${128 + at}`
     this.write('dev', { [`dri/${render}`]: '' }).write(deviceOf(at), {
       uevent: `DRIVER=amdgpu\nPCI_ID=1002:${apu ? '1586' : '744C'}\nPCI_SLOT_NAME=${addressOf(at)}`,
-      ...{ vendor: '0x1002', revision: '0xc8', [`drm/${render}/dev`]: `226:${128 + at}` },
-      ...{ mem_info_vram_total: apu?.vram ?? 24 * GiB, mem_info_vram_used: 300 * MiB },
-      ...{ mem_info_gtt_total: apu?.gtt ?? 16 * GiB, mem_info_gtt_used: 20 * MiB },
-      ...{ 'power/control': 'auto', 'power/runtime_status': 'active', gpu_busy_percent: 0 },
-      ...{ 'hwmon/hwmon2/temp1_input': 41_000, 'hwmon/hwmon2/power1_average': 17_000_000 },
+      vendor: '0x1002',
+      revision: '0xc8',
+      [`drm/${render}/dev`]: `226:${128 + at}`,
+      mem_info_vram_total: apu?.vram ?? 24 * GiB,
+      mem_info_vram_used: 300 * MiB,
+      mem_info_gtt_total: apu?.gtt ?? 16 * GiB,
+      mem_info_gtt_used: 20 * MiB,
+      'power/control': 'auto',
+      'power/runtime_status': 'active',
+      gpu_busy_percent: 0,
+      'hwmon/hwmon2/temp1_input': 41_000,
+      'hwmon/hwmon2/power1_average': 17_000_000,
       ...(apu === undefined && { board_info: 'type : cem' }),
       ...(uniqueId !== undefined && { unique_id: uniqueId }),
     })
@@ -64,13 +71,12 @@ export class AmdTree {
     })
     if (!hasKfd) return this
     const properties = {
-      ...{
-        simd_count: 192,
-        gfx_target_version: apu ? 110_501 : 110_000,
-        location_id: (at + 3) * 256,
-        domain: 0,
-      },
-      ...{ drm_render_minor: 128 + at, unique_id: BigInt(`0x${uniqueId ?? 0}`) },
+      simd_count: 192,
+      gfx_target_version: apu ? 110_501 : 110_000,
+      location_id: (at + 3) * 256,
+      domain: 0,
+      drm_render_minor: 128 + at,
+      unique_id: BigInt(`0x${uniqueId ?? 0}`),
     }
     return this.write('dev', { kfd: '' }).write('sys/class/kfd/kfd', {
       'proc/': '',

@@ -18,7 +18,10 @@ const handler = {
 
 const clock = new TestClock()
 const metricsWith = (secrets: FacadeSecrets) => ({
-  ...{ secrets, handler, signatureKeys: new Set<string>(), mesh: new FakeMesh(clock) },
+  secrets,
+  handler,
+  signatureKeys: new Set<string>(),
+  mesh: new FakeMesh(clock),
 })
 
 describe('the routes for Prometheus', () => {
@@ -79,11 +82,16 @@ describe('another machine', () => {
   async function statusFor(token: string | undefined, tokens: FacadeSecrets['tokens']): Promise<number> {
     const [metrics] = metricsEndpoints({
       ...metricsWith({ tokens }),
-      ...{ scheme: 'http', clock, logger: new LogCapture() },
+      scheme: 'http',
+      clock,
+      logger: new LogCapture(),
     })
     const authorization = token === undefined ? {} : { authorization: `Bearer ${token}` }
     const call = {
-      ...{ caller: CALLERS.nobody, client: '10.0.0.7', remoteAddress: '10.0.0.7', contentType: undefined },
+      caller: CALLERS.nobody,
+      client: '10.0.0.7',
+      remoteAddress: '10.0.0.7',
+      contentType: undefined,
       headers: { host: '10.0.0.2:9847', ...authorization },
       query: new URLSearchParams(),
       body: async () => Buffer.alloc(0),

@@ -88,7 +88,9 @@ test.each([
   const link = { peer: 'one' } as Link
   const dials: string[] = []
   const paths = new NearerPaths({
-    ...{ clock, random: new Random(1), logger: silentLogger },
+    clock,
+    random: new Random(1),
+    logger: silentLogger,
     links: () => [link],
     addressesOf: () => ['/ip4/192.168.1.10/tcp/1', '/ip4/100.64.0.1/tcp/1'],
     isBusy: () => isBusy,

@@ -129,7 +129,9 @@ async function ask(node: string, route: keyof typeof LEGACY_ROUTES, body?: unkno
     client: 'test',
     remoteAddress: '127.0.0.1',
     contentType: 'application/json',
-    ...{ headers: {}, query: new URLSearchParams(), mayBeGuest: async () => false },
+    headers: {},
+    query: new URLSearchParams(),
+    mayBeGuest: async () => false,
     body: () => Promise.resolve(Buffer.from(JSON.stringify(body))),
   }
   const answered = async (): Promise<Reply> => {

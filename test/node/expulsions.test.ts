@@ -33,7 +33,11 @@ const expel = (at: string, ...nodes: readonly string[]): Promise<ExpulsionView> 
 const submit = (at: string, on: string): Submission =>
   mesh.get(at).node.submitter.submit(
     {
-      ...{ argv: ['forever'], on, cwd: undefined, env: {}, timeoutMs: undefined },
+      argv: ['forever'],
+      on,
+      cwd: undefined,
+      env: {},
+      timeoutMs: undefined,
       demand: { noWait: true },
     },
     () => Promise.resolve(),
@@ -64,7 +68,9 @@ describe('4 machines, and the one with a vote is stolen', () => {
     await done(
       mesh.get(desk).node.client.execute(
         {
-          ...{ type: 'invite.create', inviteId: 'open', derivedKey: new Uint8Array(1) },
+          type: 'invite.create',
+          inviteId: 'open',
+          derivedKey: new Uint8Array(1),
           expiresUnixMs: unixMs(9e15),
         },
         5000,
@@ -72,15 +78,24 @@ describe('4 machines, and the one with a vote is stolen', () => {
     )
     await done(
       mesh.get(stolen).node.orders.give({
-        ...{ subject: peerOf(other), field: 'quarantine', on: true, reason: undefined },
+        subject: peerOf(other),
+        field: 'quarantine',
+        on: true,
+        reason: undefined,
       }),
     )
     await mesh.time.run(100)
     const began = mesh.time.now()
     const outcome = await expel(desk, stolen)
     expect(outcome).toMatchObject({
-      ...{ expelled: [stolen], confirmed: [worker, other].sort(), silent: [], outdated: [], votes: 'enough' },
-      ...{ invites: 1, orders: [{ node: other, field: 'quarantine' }], isHeard: true },
+      expelled: [stolen],
+      confirmed: [worker, other].sort(),
+      silent: [],
+      outdated: [],
+      votes: 'enough',
+      invites: 1,
+      orders: [{ node: other, field: 'quarantine' }],
+      isHeard: true,
     })
     expect(outcome.leasesEndInMs).toBeGreaterThan(0)
     expect(rest.every((name) => isOutAt(name, stolen))).toBe(true)
@@ -170,7 +185,10 @@ describe('4 machines, and the one with a vote is stolen', () => {
     await mesh.time.run(1000)
     const stolen = mesh.nodes.find(({ name, node }) => name !== 'a' && !node.authority.governs)?.name ?? ''
     void mesh.get('a').node.orders.give({
-      ...{ subject: peerOf(stolen), field: 'expel', on: true, reason: undefined },
+      subject: peerOf(stolen),
+      field: 'expel',
+      on: true,
+      reason: undefined,
     })
     // The leader has heard of it, and has not used the invite up yet.
     await mesh.time.until('the leader knows', () => mesh.leader()?.node.expulsions.hasEnded('open') === true)
@@ -214,8 +232,14 @@ describe('a machine that only the stolen one has told of', () => {
       registry.add([entryOf('new'), entryOf('ghost')], peerOf('d'))
       registry.add([entryOf('newer')], peerOf('new'))
       const statement = encodeStatement({
-        ...{ version: 1, scopeId: 'scope', issuer: peerOf(issuer), subject: peerOf('d') },
-        ...{ wallMs: mesh.time.wall(), counter: 0, field: 'expel', on: true },
+        version: 1,
+        scopeId: 'scope',
+        issuer: peerOf(issuer),
+        subject: peerOf('d'),
+        wallMs: mesh.time.wall(),
+        counter: 0,
+        field: 'expel',
+        on: true,
       } as OrderStatement)
       const orders = [{ statement, signature: standInKeys(peerOf(issuer)).sign(statement) }]
       await done(

@@ -136,7 +136,9 @@ describe('3 machines: before its start, a group', () => {
 describe('3 machines: a running group', () => {
   it('ends with the exit code of the member that fails', async () => {
     expect(await scene.finish(await scene.running(['forever', 'fail 500']))).toMatchObject({
-      ...{ state: 'failed', reason: 'member_failed', error: 'exit code 3 on c' },
+      state: 'failed',
+      reason: 'member_failed',
+      error: 'exit code 3 on c',
       outcome: { exitCode: 3 },
     })
   })

@@ -39,7 +39,7 @@ const submit = (at: string, on: string | undefined, argv: readonly string[], att
   mesh
     .get(at)
     .node.submitter.submit(
-      { ...{ argv: [...argv], on, cwd: undefined, env: {}, timeoutMs: undefined, attached } },
+      { argv: [...argv], on, cwd: undefined, env: {}, timeoutMs: undefined, attached },
       () => Promise.resolve(),
     )
 
@@ -67,11 +67,16 @@ describe('2 machines, and the one with the only vote is lost', () => {
     await mesh.time.run(500)
     const plan = await done(mesh, expellingAt(mesh, 'attic').plan({ nodes: ['desk'] }))
     expect(plan.takeover).toMatchObject({
-      ...{ by: 'attic', isHere: true, silent: [], voters: ['desk'], lostVoters: ['desk'] },
+      by: 'attic',
+      isHere: true,
+      silent: [],
+      voters: ['desk'],
+      lostVoters: ['desk'],
     })
     const began = mesh.time.now()
     expect(await expel(mesh, 'attic', 'desk')).toMatchObject({
-      ...{ votes: 'enough', takeover: { by: 'attic' } },
+      votes: 'enough',
+      takeover: { by: 'attic' },
     })
     expect(mesh.time.now() - began).toBeLessThan(1000)
     const { node, events } = mesh.get('attic')
@@ -175,7 +180,9 @@ describe('5 machines with 5 voters, of which 3 are lost', () => {
     for (const name of ['b', 'c', 'd']) mesh.kill(name)
     await mesh.time.run(20_000)
     expect(await expel(mesh, 'a', 'b', 'c')).toMatchObject({
-      ...{ votes: 'stopped', missingVoters: ['d'], takeover: undefined },
+      votes: 'stopped',
+      missingVoters: ['d'],
+      takeover: undefined,
     })
     await mesh.boot('d')
     await mesh.time.until('there is a leader', () => mesh.leader() !== undefined, 20_000)

@@ -27,15 +27,16 @@ function limitsOf(
 
 test('version 2: the lowest limits of the group and its ancestors count, and cached files are free', () => {
   const limits = limitsOf('0::/pod/box/node', V2, {
-    ...{ 'pod/cpu.max': '150000 100000', 'pod/cpu.stat': 'usage_usec 7000\nuser_usec 5000' },
-    ...{ 'pod/memory.max': 8 * GIB, 'pod/memory.current': 7.5 * GIB },
-    ...{
-      'pod/box/cpu.max': '400000 100000',
-      'pod/box/memory.max': 2 * GIB,
-      'pod/box/memory.current': 2 * GIB,
-    },
+    'pod/cpu.max': '150000 100000',
+    'pod/cpu.stat': 'usage_usec 7000\nuser_usec 5000',
+    'pod/memory.max': 8 * GIB,
+    'pod/memory.current': 7.5 * GIB,
+    'pod/box/cpu.max': '400000 100000',
+    'pod/box/memory.max': 2 * GIB,
+    'pod/box/memory.current': 2 * GIB,
     'pod/box/memory.stat': `anon 1\ninactive_file ${GIB / 2}\nactive_file ${GIB / 4}`,
-    ...{ 'pod/box/node/cpu.max': 'max 100000', 'pod/box/node/memory.max': 'max' },
+    'pod/box/node/cpu.max': 'max 100000',
+    'pod/box/node/memory.max': 'max',
   })
   expect(limits).toMatchObject({ cores: 1.5, memoryBytes: 2 * GIB })
   expect([limits.availableBytes(), limits.usedCpuMs()]).toEqual([GIB / 2, 7])
@@ -61,9 +62,11 @@ test('version 1: a container has its own group mounted, and an ancestor that it 
     '4:memory:/docker/abc\n3:cpuset:/docker/abc\n2:cpu,cpuacct:/docker/abc\n0::/',
     mounts.join('\n'),
     {
-      ...{ 'cpu,cpuacct/cpu.cfs_quota_us': 25_000, 'cpu,cpuacct/cpu.cfs_period_us': 50_000 },
+      'cpu,cpuacct/cpu.cfs_quota_us': 25_000,
+      'cpu,cpuacct/cpu.cfs_period_us': 50_000,
       'cpu,cpuacct/cpuacct.usage': 3e6,
-      ...{ 'memory/memory.limit_in_bytes': NO_LIMIT_V1, 'memory/memory.usage_in_bytes': 2 * GIB },
+      'memory/memory.limit_in_bytes': NO_LIMIT_V1,
+      'memory/memory.usage_in_bytes': 2 * GIB,
       'memory/memory.stat': `inactive_file 0\nhierarchical_memory_limit ${4 * GIB}\ntotal_inactive_file ${GIB}`,
     },
   )

@@ -74,7 +74,10 @@ test('the list of all tasks has pages, and a search or a state begins at the fir
   const { link, control } = await served()
   control.tasks = () =>
     Array.from({ length: LIMITS.pageTasksMax + 2 }, (_, at) => ({
-      ...{ ...DONE, taskId: taskId(`${900 + at}`), name: `job-${at}`, createdUnixMs: unixMs(at) },
+      ...DONE,
+      taskId: taskId(`${900 + at}`),
+      name: `job-${at}`,
+      createdUnixMs: unixMs(at),
       state: at === 5 ? 'failed' : 'completed',
     }))
   const page = await tab(link)

@@ -17,8 +17,17 @@ const on = (name: string, facts: Facts): ModelCandidate => ({
     lending: 'normal',
     ...facts,
   },
-  ...{ preference: 0, isNamed: false, objection: undefined, fitsGpu: true, loadMs: 0, openRequests: 0 },
-  ...{ hasFailed: false, isLastResort: false, knowsConversation: false, isOtherVariant: false, ...facts },
+  preference: 0,
+  isNamed: false,
+  objection: undefined,
+  fitsGpu: true,
+  loadMs: 0,
+  openRequests: 0,
+  hasFailed: false,
+  isLastResort: false,
+  knowsConversation: false,
+  isOtherVariant: false,
+  ...facts,
 })
 
 it.each<[string, Facts, Facts, string]>([

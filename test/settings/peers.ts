@@ -21,8 +21,11 @@ test('a node listens at `peer.host`, `peer.port`, `facade.host` and `facade.port
   const port = await freePort()
   const announced = `/ip4/127.0.0.23/tcp/${port}`
   const desk = await startDesk({
-    ...{ 'peer.host': '127.0.0.21', 'peer.port': port, 'peer.announce': announced },
-    ...{ 'facade.host': '127.0.0.22', 'facade.port': port },
+    'peer.host': '127.0.0.21',
+    'peer.port': port,
+    'peer.announce': announced,
+    'facade.host': '127.0.0.22',
+    'facade.port': port,
   })
   expect((await fetch(`http://127.0.0.22:${port}/health`)).status).toBe(200)
   const socket = createConnection(port, '127.0.0.21')

@@ -57,7 +57,12 @@ export async function start(
   const url = present(ready.facadeUrls.at(-1), 'the URL')
   const plan = (request: Partial<RunRequest> = {}) => client.plan({ ...REQUEST, ...request })
   return {
-    ...{ dataDir, ready, stop, client, url, plan },
+    dataDir,
+    ready,
+    stop,
+    client,
+    url,
+    plan,
     host: present(host, 'the host'),
     populi: (...words: string[]) =>
       cli(['--data-dir', dataDir, ...words], { cwd: dataDir, deps: { connect } }),

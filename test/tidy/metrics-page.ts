@@ -22,7 +22,12 @@ function populiFamilies(): readonly Family[] {
     nodeInfo({ nodename: '', version: '', role: '' }),
     ...meshFamilies({
       members: { alive: 1, suspect: 0, dead: 0, left: 0 },
-      ...{ isLeader: true, leases: 0, counts, tasks: [], running: 0, refusedResults: 0 },
+      isLeader: true,
+      leases: 0,
+      counts,
+      tasks: [],
+      running: 0,
+      refusedResults: 0,
       changes: new Map([['task.cancel', { done: 1, failed: 0 }]]),
       traffic: { rpc: { messagesSent: 0, bytesSent: 0 } },
     }),

@@ -31,7 +31,9 @@ describe.each(BEFORE_0_2)('a machine is expelled, and one of the others has vers
     '3 real nodes: the old one retires the machine, goes on working, and refuses it after its update',
     async () => {
       expect(await desk.json(outcome, ['expel', 'attic', '--yes'])).toMatchObject({
-        ...{ confirmed: [], outdated: ['old'], silent: [] },
+        confirmed: [],
+        outdated: ['old'],
+        silent: [],
       })
       const seen = async () => (await old.json(nodes, ['nodes'])).find(({ nodeId }) => nodeId === 'attic')
       await expect.poll(async () => (await seen())?.orders.retired, PATIENT).toBe(true)

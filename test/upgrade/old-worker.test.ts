@@ -72,7 +72,8 @@ describe.each(BEFORE_0_2)('a worker of version $version', (release) => {
       await expect.poll(taskOf, PATIENT).toMatchObject({ state: 'running', node: 'attic', submitter: 'desk' })
       const { machines } = await client.overview()
       expect(machines.find(({ nodeId }) => nodeId === 'attic')).toMatchObject({
-        ...{ status: 'alive', figures: { from: 'record', silence: 'older_version' } },
+        status: 'alive',
+        figures: { from: 'record', silence: 'older_version' },
       })
       await desk.cli(['cancel', id])
     },

@@ -65,7 +65,9 @@ export async function playFilesCell(
       return task?.endedUnixMs !== undefined
     }, TIMEOUT_MS)
     const facts = {
-      ...{ fault, nodesEnded, executions: lifecycle.executions() },
+      fault,
+      nodesEnded,
+      executions: lifecycle.executions(),
       roles: { submitter: submitter.name, worker: worker.name, third: third.name },
       task,
       output: await outputAt(roles, user.taskId),
@@ -79,9 +81,16 @@ export async function playFilesCell(
       ...(await notFetched(roles, user, project, facts.executions)),
     ]
     return {
-      ...{ step: step.name, fault: fault.name, outcome: outcomeOf(facts), starts: facts.executions.length },
-      ...{ finalResults: facts.task?.finalResults ?? 0, ok: violations.length === 0 },
-      ...{ keepsPromises: violations.length === 0, turns: 1, violations, seed },
+      step: step.name,
+      fault: fault.name,
+      outcome: outcomeOf(facts),
+      starts: facts.executions.length,
+      finalResults: facts.task?.finalResults ?? 0,
+      ok: violations.length === 0,
+      keepsPromises: violations.length === 0,
+      turns: 1,
+      violations,
+      seed,
       tookMs: Math.round(performance.now() - startedAt),
     }
   } finally {

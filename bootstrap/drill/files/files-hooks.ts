@@ -6,13 +6,11 @@ const hook = (
   method: Pick<Hook, 'class' | 'method'>,
   more: Partial<Pick<Hook, 'nth' | 'matches' | 'isBlocking'>> = {},
 ): Hook => ({
-  ...{
-    file: `src/features/files/process/${file}`,
-    when: 'before',
-    nth: 1,
-    inOrder: true,
-    matches: () => true,
-  },
+  file: `src/features/files/process/${file}`,
+  when: 'before',
+  nth: 1,
+  inOrder: true,
+  matches: () => true,
   ...method,
   ...more,
 })

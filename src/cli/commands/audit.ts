@@ -23,7 +23,10 @@ export function addAudit(cli: Cli, program: Command): void {
     run: async (period) => {
       const events = await cli.client.events(queryOf(cli, { ...period, kind: ['control'] }))
       const entries = events.map(({ atUnixMs, reason, detail: { who, action, subject } }) => ({
-        ...{ atUnixMs, who: `${who}`, action: `${action}`, subject: `${subject}` },
+        atUnixMs,
+        who: `${who}`,
+        action: `${action}`,
+        subject: `${subject}`,
         outcome: reason ?? 'done',
       }))
       await cli.answer(entries, () =>

@@ -145,7 +145,11 @@ export class LaunchdService implements ServiceManager {
     const job = await this.job()
     const state = await this.stateOf(job, dataDir)
     return {
-      ...{ state, dataDir, unitPath: this.unitPath, pid: job?.pid, sinceUnixMs: undefined },
+      state,
+      dataDir,
+      unitPath: this.unitPath,
+      pid: job?.pid,
+      sinceUnixMs: undefined,
       restarts: Math.max(0, (job?.runs ?? 0) - 1),
       failure: state === 'restarting' ? ((await lastErrorIn(logOf(dataDir))) ?? job?.failure) : undefined,
       startsAtBoot: true,

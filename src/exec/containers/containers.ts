@@ -104,7 +104,11 @@ export class Containers {
         : guardian.run(spec, reader)
     if (engine === undefined) throw new CodedError('container.no_engine')
     const context: ContainerContext = {
-      ...{ engine, removal, call: this.call, directory: guardian.directory, owner: guardian.owner },
+      engine,
+      removal,
+      call: this.call,
+      directory: guardian.directory,
+      owner: guardian.owner,
       run: (client, onOutput) => guardian.run(client, onOutput),
       account: (signal) => this.account(engine, signal),
     }
@@ -123,7 +127,9 @@ export class Containers {
       return { ...end, quiet: false }
     })
     return this.track({
-      ...{ executionId, started: begun, ended },
+      executionId,
+      started: begun,
+      ended,
       extend: (deadline) => execution.extend(deadline),
       end: (reason) => execution.end(reason),
       interrupt: () => execution.interrupt?.(),

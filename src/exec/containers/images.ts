@@ -117,7 +117,10 @@ export class Images {
       {
         executionId: `pull-${randomUUID()}` as ExecutionId,
         argv: [path, 'pull', source],
-        ...{ cwd: '/', env: { TERM: 'xterm' }, deadline: NO_DEADLINE, terminal: TERMINAL },
+        cwd: '/',
+        env: { TERM: 'xterm' },
+        deadline: NO_DEADLINE,
+        terminal: TERMINAL,
       },
       async (_, chunk) => progress.take(decoder.decode(chunk, { stream: true })),
     )

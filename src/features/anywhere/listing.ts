@@ -85,7 +85,19 @@ export const unaskedText = (unasked: readonly Unasked[]): string =>
 
 /** The detailed view of a task of which only the short one is known. */
 export const bareDetail = (task: TaskView): TaskDetailView => ({
-  ...{ ...task, history: [], runs: [], demand: {}, fallback: 'none' },
-  ...{ cancelLatencyMs: undefined, timeoutMs: undefined, deadlineUnixMs: undefined, traceparent: undefined },
-  ...{ attempts: 0, starts: 0, finalResults: 0, refusedResults: 0, outputBytes: 0, outputBytesKept: 0 },
+  ...task,
+  history: [],
+  runs: [],
+  demand: {},
+  fallback: 'none',
+  cancelLatencyMs: undefined,
+  timeoutMs: undefined,
+  deadlineUnixMs: undefined,
+  traceparent: undefined,
+  attempts: 0,
+  starts: 0,
+  finalResults: 0,
+  refusedResults: 0,
+  outputBytes: 0,
+  outputBytesKept: 0,
 })

@@ -36,7 +36,11 @@ const copyNoticeSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('waiting'), node: nodeIdField }),
   /** The last notice: the amount that was transferred, and the destination. */
   z.object({
-    ...{ type: z.literal('copied'), ...moved, from: nodeIdField, to: nodeIdField, path: text },
+    type: z.literal('copied'),
+    ...moved,
+    from: nodeIdField,
+    to: nodeIdField,
+    path: text,
     /** Files that the target had already. */
     unchanged: optional(count),
     /** Links that lead nowhere, sockets and devices. */

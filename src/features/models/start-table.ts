@@ -113,7 +113,9 @@ const GPU_KEYS = {
 }
 
 const programOf = ({ command, gpus, gpu_kind, min_vram }: Read<typeof GPU_KEYS>): Program => ({
-  ...{ command, gpus, minVramMib: min_vram },
+  command,
+  gpus,
+  minVramMib: min_vram,
   ...(gpu_kind !== undefined && { gpuKind: gpu_kind }),
 })
 

@@ -73,12 +73,18 @@ export class DiskHistory {
     const logger = init.logger.child({ room: 'disk' })
     this.parts = parts
     this.lives = new PeerGenerations({
-      ...{ ...init, rpc, logger, core, meta: stores.meta },
+      ...init,
+      rpc,
+      logger,
+      core,
+      meta: stores.meta,
       version: () => features.own,
       onDoubled: (doubled) => events.doubled(doubled.peer, doubled.addresses),
     })
     this.introductions = new Introductions({
-      ...{ ...init, rpc, logger },
+      ...init,
+      rpc,
+      logger,
       addresses: () => init.ownRecord(0).addresses ?? [],
       core,
       onForgotten: (peer, pledge, othersVote) => this.rejoining.forgot(peer, pledge, othersVote),
@@ -152,7 +158,11 @@ export class DiskHistory {
     const { rejoining, copy, init } = this
     const doubled = this.doubledPeers(this.parts.membership().members())
     return diskWarnings({
-      ...{ self: init.identity.peerId, nameOf, copy, doubled, members: this.members() },
+      self: init.identity.peerId,
+      nameOf,
+      copy,
+      doubled,
+      members: this.members(),
       isOldAndAlone: rejoining.isOldAndAlone,
     })
   }

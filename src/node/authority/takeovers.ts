@@ -30,8 +30,12 @@ const ANSWER_MS = 1000
 const LEAD_MS = 15_000
 const POLL_MS = 20
 const NO_COPY = {
-  ...{ isUsable: false, isStopped: false, contactAgoMs: 0, voters: [] },
-  ...{ lastTerm: term(0), lastIndex: logIndex(0) },
+  isUsable: false,
+  isStopped: false,
+  contactAgoMs: 0,
+  voters: [],
+  lastTerm: term(0),
+  lastIndex: logIndex(0),
 }
 
 export interface TakeoverPlan extends Order {

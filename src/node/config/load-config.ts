@@ -165,7 +165,10 @@ export function loadConfig(init: {
   if (witness) checkWitness(read('voterPolicy').voterPolicy)
 
   return {
-    ...{ leaseTtlMs, preset, witness, timings: PRESETS[preset] },
+    leaseTtlMs,
+    preset,
+    witness,
+    timings: PRESETS[preset],
     ofFeatures: Object.assign({}, ...init.features.map(({ settings = {} }) => valuesOf(settings))),
     peerOn: interfacesOf(flags, layers),
     ...read('peerHost', 'peerPort', 'announce', 'facadeHost', 'facadePort', 'announceUrls'),

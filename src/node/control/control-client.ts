@@ -79,7 +79,9 @@ class Caller {
     const input = call.input && args[route.includes(':id') ? 1 : 0]
     const signal = call.answer === 'value' ? undefined : (args.at(-1) as AbortSignal)
     const outgoing = {
-      ...{ method, path: route.replace(':id', () => String(args[0])), signal },
+      method,
+      path: route.replace(':id', () => String(args[0])),
+      signal,
       body: call.input === BYTES ? undefined : input,
       pieces: call.input === BYTES ? (input as Outgoing['pieces']) : undefined,
       isSlow: call.isSlow === true || call.isSlow?.(...args) === true,

@@ -25,7 +25,9 @@ function viewOf(member: MemberView): NodeGpusView {
   // The readiness is that of NVIDIA's driver, which a machine with AMD's GPUs need not have.
   const isExpected = !record?.amd_gpus?.length || Boolean(record.probe_failures?.length)
   return {
-    ...{ nodeId, self, isThere: isThere(member) },
+    nodeId,
+    self,
+    isThere: isThere(member),
     driver: record?.nvidia_driver_version ?? undefined,
     cuda: record?.cuda_driver_version ?? undefined,
     trouble:
@@ -54,7 +56,9 @@ function ownView(member: MemberView, { gpus, sample, amdSample, others }: Machin
     sample?.state === 'outdated'
   const amdProblem = amdSample?.state === 'silent' ? `amdgpu: ${amdSample.reason}` : undefined
   return {
-    ...{ nodeId: member.nodeId, self: true, isThere: true },
+    nodeId: member.nodeId,
+    self: true,
+    isThere: true,
     driver: fact('driverVersion'),
     cuda: fact('cudaVersion'),
     trouble: sample === undefined || sample.state === 'ready' || !isExpected ? amdProblem : problemOf(sample),

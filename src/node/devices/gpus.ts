@@ -284,7 +284,9 @@ export class Gpus implements TaskDevices {
     const type = isBarred(now) ? 'gpu:withheld' : 'gpu:released'
     const { uuid, heldBy, evidence } = now
     this.init.events.record({
-      ...{ kind: 'gpu', type, node: this.init.self },
+      kind: 'gpu',
+      type,
+      node: this.init.self,
       reason: isBarred(now) ? now.reason : before?.reason,
       detail: { uuid, detail: isBarred(now) ? (heldBy ?? evidence.at(-1)?.detail) : undefined },
     })

@@ -55,7 +55,10 @@ function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[]
     return [
       {
         ...whole,
-        ...{ uuid, name: known(device.name) ?? 'unknown', isPart: false, nvlinkGroup },
+        uuid,
+        name: known(device.name) ?? 'unknown',
+        isPart: false,
+        nvlinkGroup,
         ...memoryOf(device.memory),
         computing: known(device.processes),
         drawing: known(device.graphics),
@@ -68,7 +71,10 @@ function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[]
     if (partUuid === undefined) return []
     return {
       ...whole,
-      ...{ uuid: partUuid, name: known(part.name) ?? 'unknown', isPart: true, nvlinkGroup: undefined },
+      uuid: partUuid,
+      name: known(part.name) ?? 'unknown',
+      isPart: true,
+      nvlinkGroup: undefined,
       ...memoryOf(part.memory),
       computing: known(part.processes),
       drawing: [],

@@ -59,7 +59,13 @@ export function offerOf(gpu: Gpu, facts: GpuFacts): OfferedGpu {
   const { uuid, name, kind, memoryMib, usedMib, isSystemMemory, nvlinkGroup, device } = gpu
   const verdict = verdictOn(gpu, facts)
   return {
-    ...{ uuid, name, kind, memoryMib, usedMib, isSystemMemory, nvlinkGroup },
+    uuid,
+    name,
+    kind,
+    memoryMib,
+    usedMib,
+    isSystemMemory,
+    nvlinkGroup,
     ...verdict,
     ...(verdict.reason === 'gpu_foreign_use' && facts.foreign.isSmallOn(uuid) && { isHolderSmall: true }),
     freeMib: verdict.state === 'leased' ? 0 : freeMib(gpu, facts.ledger),

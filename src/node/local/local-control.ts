@@ -167,7 +167,10 @@ export class LocalControl implements CoreHandlers {
       nodeId,
       peerId,
       scopeId,
-      ...{ version, pid: process.pid, dataDir, role: node.rights.role },
+      version,
+      pid: process.pid,
+      dataDir,
+      role: node.rights.role,
       upMs: Math.round(clock.now() - this.startedAt),
       facadeUrls: this.init.facadeUrls(),
       peerAddresses: this.init.peerAddresses(),
@@ -421,7 +424,8 @@ export class LocalControl implements CoreHandlers {
     const whole = {
       ...about,
       ...groupFields(request),
-      ...{ fallback: request.fallback ?? 'local', mayBind: request.mayBind },
+      fallback: request.fallback ?? 'local',
+      mayBind: request.mayBind,
       array: request.array && batchFields(request).array,
     }
     return explanationView(queue.explain(queue.withGpuKind(whole)).plan, undefined, undefined)

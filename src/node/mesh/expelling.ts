@@ -102,13 +102,12 @@ export class Expelling {
       peers.map((peer) => this.init.registry.nameOf(peer))
     const lost = voters.filter((peer) => subjects.includes(peer) || node.orders.isOut(peer))
     return {
-      ...{
-        by: by && this.init.registry.nameOf(by),
-        isHere: by === identity.peerId,
-        silent: names(silent),
-        waitMs,
-      },
-      ...{ voters: names(voters), lostVoters: names(lost) },
+      by: by && this.init.registry.nameOf(by),
+      isHere: by === identity.peerId,
+      silent: names(silent),
+      waitMs,
+      voters: names(voters),
+      lostVoters: names(lost),
     }
   }
 

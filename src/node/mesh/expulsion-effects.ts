@@ -35,7 +35,10 @@ export function followExpulsions(
   const { client, worker, orders } = node
   const { machine } = node.authority
   const duties = new ExpulsionDuties({
-    ...{ self: transport.self, machine, client, isOut: orders.isOut },
+    self: transport.self,
+    machine,
+    client,
+    isOut: orders.isOut,
     now: () => node.authorityNow,
     meta: stores.meta,
     logger: logger.child({ room: 'orders' }),

@@ -16,7 +16,11 @@ export function createSwitchControl(
 ): SwitchControl {
   return new SwitchControl({
     ...opened,
-    ...{ self: opened.identity.nodeId, rpc, rights, transport, followMesh },
+    self: opened.identity.nodeId,
+    rpc,
+    rights,
+    transport,
+    followMesh,
     isTooOld: (peer) => features.lacks(peer, 'switch_orders'),
     followWork: () => {
       membership.refreshRecord()

@@ -68,8 +68,14 @@ export function memberTask({ rankCommand }: SubmitterContext, group: TaskRecord,
   // The group has had its turn in the session.
   const { queue: _, ...demand } = group.demand
   return {
-    ...{ on, attached, deadlineUnixMs, folder, fallback: 'none', names: { taskId } },
-    ...{ partOf: group.taskId, typedOn: group.typedOn },
+    on,
+    attached,
+    deadlineUnixMs,
+    folder,
+    fallback: 'none',
+    names: { taskId },
+    partOf: group.taskId,
+    typedOn: group.typedOn,
     demand,
     work: { command: { ...command, group: { taskId: group.taskId, rank, members } } },
     name: name.slice(0, LIMITS.taskNameCharsMax - suffix.length).toWellFormed() + suffix,

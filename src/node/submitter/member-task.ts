@@ -29,7 +29,12 @@ export function memberOf(whole: TaskRecord, position: number, git: Git, self: No
   )
   const suffix = `[${machine ?? index}]`
   return {
-    ...{ on, fallback, mayBind, deadlineUnixMs, retries, attached: false },
+    on,
+    fallback,
+    mayBind,
+    deadlineUnixMs,
+    retries,
+    attached: false,
     // An array that takes what is free always has a member that waits.
     demand: array.atOnce === undefined && demand.noWait ? { ...demand, noWait: undefined } : demand,
     ...(machine !== undefined && { on: machine, ...fallbackOf({ on: machine }, self) }),
@@ -45,7 +50,9 @@ export function memberOf(whole: TaskRecord, position: number, git: Git, self: No
     work: { command: { ...command, env: { ...command.env, POPULI_ARRAY_INDEX: String(index) } } },
     name: name.slice(0, Math.max(0, LIMITS.taskNameCharsMax - suffix.length)).toWellFormed() + suffix,
     traceparent: whole.continuesTrace === true ? whole.traceparent : undefined,
-    ...{ names: { taskId: memberId(whole.taskId, position) }, partOf: whole.taskId, typedOn: whole.typedOn },
+    names: { taskId: memberId(whole.taskId, position) },
+    partOf: whole.taskId,
+    typedOn: whole.typedOn,
   }
 }
 

@@ -142,7 +142,9 @@ export class PlacementQueue {
     this.init = init
     this.node = node
     this.claims = new Claims({
-      ...{ rpc: node.rpc, clock: init.clock, changed: () => this.changed() },
+      rpc: node.rpc,
+      clock: init.clock,
+      changed: () => this.changed(),
       recordOf: (id) => node.submitter.get(id)?.task.record,
     })
   }

@@ -22,7 +22,14 @@ export function repeatedTask(record: TaskRecord, { onlyFailed, secretValues }: R
   const { [LAUNCHER_TOKEN]: _, ...secrets } = command.secrets ?? {}
   const { inside, setup, checkpoint } = files ?? {}
   return {
-    ...{ argv, cwd, env, timeoutMs, name, on, demand, fallback },
+    argv,
+    cwd,
+    env,
+    timeoutMs,
+    name,
+    on,
+    demand,
+    fallback,
     ...(Object.keys(secrets).length > 0 && { secrets, secretValues }),
     ...pickLauncher(group),
     keeper: record.keeper,
@@ -33,7 +40,9 @@ export function repeatedTask(record: TaskRecord, { onlyFailed, secretValues }: R
     folderSeen: folder?.after && { after: folder.after },
     array: array && {
       indices: rangesOf(onlyFailed ? notCompleted(array) : numbersOf(array.indices)),
-      ...{ atOnce: array.atOnce, lines: array.lines, machines: array.machines },
+      atOnce: array.atOnce,
+      lines: array.lines,
+      machines: array.machines,
     },
     folder: folder && {
       path: folder.path,

@@ -245,6 +245,10 @@ function shapeOf(error: CodedError): NonNullable<DownloadState['error']> {
 }
 
 const homeWith = (known: Partial<DownloadState> & Pick<DownloadState, 'state'>): DownloadState => ({
-  ...{ files: 0, bytes: 0, names: [], beside: [], stayed: [] },
+  files: 0,
+  bytes: 0,
+  names: [],
+  beside: [],
+  stayed: [],
   ...known,
 })

@@ -72,8 +72,14 @@ function folderView(
   return {
     ...(owner && { isCopy: true }),
     ...(record.folder?.deletes && { deletes: true }),
-    ...{ path, home, ...(git && { git }), ...(checkpoint && { checkpoint }), ...(inside && { inside }) },
-    ...{ ...(unfetched && { unfetched }), ...(warnings && { warnings }), ...(after && { after }) },
+    path,
+    home,
+    ...(git && { git }),
+    ...(checkpoint && { checkpoint }),
+    ...(inside && { inside }),
+    ...(unfetched && { unfetched }),
+    ...(warnings && { warnings }),
+    ...(after && { after }),
     ...(files?.stays && { stays: files.stays }),
     ...(last && left && { unfetched: { node: last.nodeId, files: left.files, bytes: left.bytes } }),
   }

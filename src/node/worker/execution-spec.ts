@@ -84,7 +84,9 @@ export function containerSpec(
   const image = (around ?? record).resources?.image
   if (image === undefined) return undefined
   return {
-    ...{ image, imageId, inside: around && executionIdOf(around) },
+    image,
+    imageId,
+    inside: around && executionIdOf(around),
     gpus: devices['CUDA_VISIBLE_DEVICES']?.split(',').filter(Boolean),
     deviceFiles,
     secretNames: [...secretsIn(record.work), ...secretsIn(around?.work)].map(([name]) => name),

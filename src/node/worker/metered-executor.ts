@@ -60,7 +60,8 @@ export class MeteredExecutor implements Executor {
     )
     this.sampleIn(SAMPLE_MS / 2)
     return {
-      ...{ executionId, started },
+      executionId,
+      started,
       ended: execution.ended.then((end) => {
         this.running.delete(executionId)
         if (this.running.size === 0) this.rest()

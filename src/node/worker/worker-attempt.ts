@@ -398,7 +398,9 @@ export class WorkerAttempt {
     const { leaseId, isBound = false, attachedTtlMs } = this.task.record
     const { clock, driftRatio, stopBudget } = this.context
     return new AttemptLeases({
-      ...{ leaseId, isBound, attachedTtlMs },
+      leaseId,
+      isBound,
+      attachedTtlMs,
       driftRatio,
       stopBudget,
       logger: this.logger,
@@ -414,7 +416,12 @@ export class WorkerAttempt {
   private createExecution(): AttemptExecution {
     const { context, logger, output, input, leases, watch } = this
     return new AttemptExecution({
-      ...{ context, logger, output, input, leases, watch },
+      context,
+      logger,
+      output,
+      input,
+      leases,
+      watch,
       files: attemptFiles(context, this.task.record, (going) =>
         this.say({ type: 'remote_task_files', ...this.names(), ...going }),
       ),
@@ -422,7 +429,10 @@ export class WorkerAttempt {
         this.say({
           type: 'remote_task_files',
           ...this.names(),
-          ...{ files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 },
+          files: 0,
+          filesTotal: 0,
+          bytes: 0,
+          bytesTotal: 0,
           pull,
         }),
       onStarted: (pid) => this.handle({ type: 'started', pid }),

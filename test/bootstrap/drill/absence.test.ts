@@ -4,16 +4,17 @@ import { nodeId, unixMs } from '../../../src/base/index.ts'
 import type { AbsenceView } from '../../../src/features/fleet/spec.ts'
 
 const view: AbsenceView = {
-  ...{
-    node: nodeId('laptop'),
-    observer: nodeId('attic'),
-    fromUnixMs: unixMs(5000),
-    forMs: 60_000,
-    state: 'passed',
-    failures: [],
-  },
+  node: nodeId('laptop'),
+  observer: nodeId('attic'),
+  fromUnixMs: unixMs(5000),
+  forMs: 60_000,
+  state: 'passed',
+  failures: [],
   evidence: {
-    ...{ awayMs: 60_000, unwatchedMs: 0, dueTimes: { all: 12, ran: 12 }, leases: { asked: 9, granted: 9 } },
+    awayMs: 60_000,
+    unwatchedMs: 0,
+    dueTimes: { all: 12, ran: 12 },
+    leases: { asked: 9, granted: 9 },
     back: { tookMs: 1, ranOffline: 1, kept: 2, startedOnce: 2, troubles: [] },
   },
 }

@@ -51,7 +51,12 @@ async function mac(changes: Partial<LaunchdHost> = {}) {
     return ended(0)
   }
   const host: LaunchdHost = {
-    ...{ uid: 501, user: 'ada', home: '/Users/ada', env: { PATH: '/usr/bin' }, unitFolder: folder, call },
+    uid: 501,
+    user: 'ada',
+    home: '/Users/ada',
+    env: { PATH: '/usr/bin' },
+    unitFolder: folder,
+    call,
     pause: async () => system.next(),
     connect: (path) => ({
       status: async () => {

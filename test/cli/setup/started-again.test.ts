@@ -46,7 +46,10 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }))
 
 function populi(words: readonly string[], setup: Setup = {}): Promise<Ended> {
   const deps: Partial<CliDeps> = {
-    ...{ start, service, readMembership, checkOwnInvite },
+    start,
+    service,
+    readMembership,
+    checkOwnInvite,
     keepSettings: async (path, settings) => keepSettings(path, settings, FEATURES),
     archiveDataDir: async (path) => archiveDataDir(path),
     ...setup.deps,

@@ -35,7 +35,8 @@ export class UserShell {
   /** Stops at the first command that fails. */
   async type(script: string): Promise<{ code: number; out: string; err: string }> {
     const child = spawn('bash', ['-ec', `set -o pipefail; ${script}`], {
-      ...{ cwd: this.folder, env: this.env },
+      cwd: this.folder,
+      env: this.env,
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     const [out, err, [code]] = await Promise.all([

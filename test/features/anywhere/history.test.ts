@@ -25,9 +25,19 @@ function open(tasksMax: number = LIMITS.historyTasksMax) {
 }
 
 const task = (id: number, created: number, more: Partial<TaskView> = {}): TaskView => ({
-  ...{ taskId: taskId(`${id}`), argv: ['true'], attached: false, state: 'completed', exitCode: 0 },
-  ...{ createdUnixMs: unixMs(created), endedUnixMs: unixMs(created + 1), node: undefined },
-  ...{ leaseId: undefined, reason: undefined, signal: undefined, error: undefined, ...more },
+  taskId: taskId(`${id}`),
+  argv: ['true'],
+  attached: false,
+  state: 'completed',
+  exitCode: 0,
+  createdUnixMs: unixMs(created),
+  endedUnixMs: unixMs(created + 1),
+  node: undefined,
+  leaseId: undefined,
+  reason: undefined,
+  signal: undefined,
+  error: undefined,
+  ...more,
 })
 
 /** Tasks with the ids from `first` on, a millisecond apart. */
@@ -104,8 +114,11 @@ test.each([1, 2, 3])('random queries list exactly the tasks that fit, seed %i', 
   const tasks = Array.from({ length: 200 }, (_, at) => {
     const created = NOW - random.integer(0, 100)
     return task(1000 + at * 37, created, {
-      ...{ argv: some(4, () => pick(WORDS)), name: maybe(0.4, pick(WORDS)), node: maybe(0.8, pick(NODES)) },
-      ...{ state: pick(STATES.slice(0, seed)), endedUnixMs: unixMs(created + random.integer(-5, 50)) },
+      argv: some(4, () => pick(WORDS)),
+      name: maybe(0.4, pick(WORDS)),
+      node: maybe(0.8, pick(NODES)),
+      state: pick(STATES.slice(0, seed)),
+      endedUnixMs: unixMs(created + random.integer(-5, 50)),
       partOf: maybe(0.2, pick(arrays)),
       members: maybe(0.1, [{ taskId: taskId('9'), node: pick(NODES) }]),
     })
@@ -114,19 +127,16 @@ test.each([1, 2, 3])('random queries list exactly the tasks that fit, seed %i', 
   let withResults = 0
   for (let round = 0; round < 400; round += 1) {
     const query: TaskQuery = {
-      ...{ text: maybe(0.6, some(2, piece).join(' ')), name: maybe(0.1, pick(WORDS)) },
-      ...{
-        states: maybe(
-          0.4,
-          some(3, () => pick(STATES)),
-        ),
-        node: maybe(0.15, pick(NODES)),
-      },
-      ...{
-        members: maybe(0.3, 'all' as const),
-        partOf: maybe(0.1, pick(arrays)),
-        before: maybe(0.2, pick(tasks)),
-      },
+      text: maybe(0.6, some(2, piece).join(' ')),
+      name: maybe(0.1, pick(WORDS)),
+      states: maybe(
+        0.4,
+        some(3, () => pick(STATES)),
+      ),
+      node: maybe(0.15, pick(NODES)),
+      members: maybe(0.3, 'all' as const),
+      partOf: maybe(0.1, pick(arrays)),
+      before: maybe(0.2, pick(tasks)),
       sinceUnixMs: maybe(0.3, unixMs(NOW + random.integer(-100, 50))),
       idPrefix: maybe(0.15, pick(tasks).taskId.slice(0, random.integer(1, 4))),
       limit: random.integer(10, 60),

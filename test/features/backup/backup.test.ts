@@ -37,8 +37,15 @@ beforeAll(async () => {
   const madeUnixMs = unixMs(Date.now())
   const invite = { inviteId: 'open', derivedKey: new Uint8Array(32), expiresUnixMs: madeUnixMs }
   const mesh: MeshCopy = {
-    ...{ scopeId, madeUnixMs, rootPublicKey: new Uint8Array(32), term: 3, index: 70, ttlMs: 90_000 },
-    ...{ others: [], orders: [], records: [['invite/open', inviteFormat.encode(invite)]] },
+    scopeId,
+    madeUnixMs,
+    rootPublicKey: new Uint8Array(32),
+    term: 3,
+    index: 70,
+    ttlMs: 90_000,
+    others: [],
+    orders: [],
+    records: [['invite/open', inviteFormat.encode(invite)]],
     self: { peer: peerId, node: nodeId, addresses: [], isAdmin: true, isVoter: true },
   }
   control.backup = (_, report) => report({ type: 'output', stream: 'stdout', chunk: encode(mesh) })

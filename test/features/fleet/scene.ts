@@ -67,7 +67,11 @@ export class Fleet {
     const ownAbsence = new OwnAbsence(parts)
     transport.mayConnect = () => !ownAbsence.isCut || this.leaks
     const absence = new AbsenceControl({
-      ...{ ...parts, ownAbsence, dependents, rights: node.rights, audit: { record: () => undefined } },
+      ...parts,
+      ownAbsence,
+      dependents,
+      rights: node.rights,
+      audit: { record: () => undefined },
       followCut: async () => this.mesh.net.attach(transport),
     })
     absence.start()

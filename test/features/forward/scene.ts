@@ -182,7 +182,12 @@ export class Scene {
     const streams = new StreamRouter(network.streams, FULL_RIGHTS)
     streams.handle(FILES_STREAM, (_, stream) => connectStream(stream, this.filesPort))
     const forwards = new Forwards({
-      ...{ rpc, transport: network, streams, scheduler, clock, remote },
+      rpc,
+      transport: network,
+      streams,
+      scheduler,
+      clock,
+      remote,
       events: { record: (event) => events.push(event) },
       adminState: (peer) => this.adminStates.get(peer) ?? FREE,
       nameOf: (peer) => roster.get(peer) ?? peer,

@@ -17,7 +17,10 @@ test('a GPU gets its own device node, and an unknown one such as a MIG instance 
   write(root, {
     'proc/driver/nvidia/gpus/0000:01:00.0/information': information('GPU-a', 1),
     'proc/driver/nvidia/gpus/0000:02:00.0/information': information('GPU-b', 0),
-    ...{ 'dev/nvidia0': '', 'dev/nvidia1': '', 'dev/nvidiactl': '', 'dev/nvidia-modeset': '' },
+    'dev/nvidia0': '',
+    'dev/nvidia1': '',
+    'dev/nvidiactl': '',
+    'dev/nvidia-modeset': '',
   })
   const names = (...uuids: string[]) => nvidiaNodes(uuids, root).paths.map((path) => path.split('/').at(-1))
   expect(names()).toEqual([])

@@ -4,7 +4,12 @@ import { chooseKeeper, type Machine } from '../../../src/features/keepers/node/c
 const FREE = { isQuarantined: false, isRetired: false, maintenance: undefined }
 const machine = (name: string, record: object = {}, more: object = {}) =>
   ({
-    ...{ peer: name, name, isAdmin: true, isThere: true, adminState: FREE, ...more },
+    peer: name,
+    name,
+    isAdmin: true,
+    isThere: true,
+    adminState: FREE,
+    ...more,
     record: { version: '0.3.0', features: ['keepers'], remote_execute: true, ...record },
   }) as unknown as Machine
 const chosen = (machines: readonly Machine[], on: string[] = [], related: string[] = []) => {

@@ -15,7 +15,12 @@ const member = (name: string, more: Partial<MemberView> = {}): MemberView =>
 
 const stats = (more: Partial<MeshStats> = {}): MeshStats => ({
   members: { alive: 2, suspect: 0, dead: 1, left: 0 },
-  ...{ isLeader: true, leases: 3, counts: new EventCounts(), tasks: [], running: 1, refusedResults: 0 },
+  isLeader: true,
+  leases: 3,
+  counts: new EventCounts(),
+  tasks: [],
+  running: 1,
+  refusedResults: 0,
   traffic: { rpc: { messagesSent: 7, messagesReceived: 5, bytesSent: 700, bytesReceived: 500 } },
   ...more,
 })
@@ -105,7 +110,10 @@ describe('counted tasks', () => {
   const at = (state: string, atUnixMs: number) => ({ state, atUnixMs })
   const record = (more: object = {}): TaskRecord =>
     ({
-      ...{ createdUnixMs: 1000, endedUnixMs: 9000, finalResults: 1, demand: {} },
+      createdUnixMs: 1000,
+      endedUnixMs: 9000,
+      finalResults: 1,
+      demand: {},
       runs: [at('start', 3000), at('start', 5000), at('cancel_requested', 8500), at('cancelled', 9000)],
       ...more,
     }) as never

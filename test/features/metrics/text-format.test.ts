@@ -5,7 +5,10 @@ import { Histogram } from '../../../src/node/events/metric-family.ts'
 import { parseStrictly } from './strict-parser.ts'
 
 const family = (more: Partial<Family>): Family => ({
-  ...{ name: 'a_total', type: 'counter', help: 'Counts.', samples: [{ value: 1 }] },
+  name: 'a_total',
+  type: 'counter',
+  help: 'Counts.',
+  samples: [{ value: 1 }],
   ...more,
 })
 

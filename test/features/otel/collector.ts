@@ -27,14 +27,25 @@ const scope = z.strictObject({ name: text })
 
 const span = z
   .strictObject({
-    ...{ traceId: id(32), spanId: id(16), parentSpanId: id(16).optional(), name: text, attributes },
-    ...{ kind: z.int().min(1).max(5), startTimeUnixNano: int64, endTimeUnixNano: int64 },
+    traceId: id(32),
+    spanId: id(16),
+    parentSpanId: id(16).optional(),
+    name: text,
+    attributes,
+    kind: z.int().min(1).max(5),
+    startTimeUnixNano: int64,
+    endTimeUnixNano: int64,
     status: z.strictObject({ code: z.literal(2), message: text }).optional(),
   })
   .refine((one) => one.endTimeUnixNano >= one.startTimeUnixNano)
 const record = z.strictObject({
-  ...{ timeUnixNano: int64, observedTimeUnixNano: int64, severityNumber: z.int(), severityText: text },
-  ...{ eventName: text, body: value, attributes },
+  timeUnixNano: int64,
+  observedTimeUnixNano: int64,
+  severityNumber: z.int(),
+  severityText: text,
+  eventName: text,
+  body: value,
+  attributes,
 })
 const traces = z.strictObject({
   resourceSpans: z.array(

@@ -22,14 +22,14 @@ async function exported(env: Environment, task: Partial<TaskRecord> = {}, answer
   onTestFinished(() => collector.end())
   if (answer !== undefined) collector.answer = answer
   const otel = new OtelExport({
-    ...{
-      config: CONFIG,
-      dataDir: '',
-      env: { [ENDPOINT]: collector.url, ...env },
-      nodeId: 'desk',
-      version: '1',
-    },
-    ...{ events: { listen: () => undefined }, scheduler: new VirtualTime(), logger: silentLogger },
+    config: CONFIG,
+    dataDir: '',
+    env: { [ENDPOINT]: collector.url, ...env },
+    nodeId: 'desk',
+    version: '1',
+    events: { listen: () => undefined },
+    scheduler: new VirtualTime(),
+    logger: silentLogger,
   })
   otel.taskEnded(newRecord(task))
   await otel.stop()

@@ -18,8 +18,14 @@ import { TEST_CONFIG, VirtualMesh } from '../../node/support/virtual-mesh.ts'
 const OLD: LogFeatures = { ...LOG_FEATURES, known: new Set() }
 
 const GPU: Device = {
-  ...{ uuid: 'GPU-1', name: 'RTX 4090', memoryMib: 24_000, freeMib: 24_000, state: 'free' },
-  ...{ reason: undefined, heldBy: undefined, nvlinkGroup: undefined },
+  uuid: 'GPU-1',
+  name: 'RTX 4090',
+  memoryMib: 24_000,
+  freeMib: 24_000,
+  state: 'free',
+  reason: undefined,
+  heldBy: undefined,
+  nvlinkGroup: undefined,
 }
 
 let mesh: VirtualMesh
@@ -50,15 +56,15 @@ function controlOf(name: string): Handlers<typeof OVERVIEW_CALLS> {
   const self = { peerId: peer, nodeId: name, scopeId: 'scope' }
   const parts = { node, clock: time, scheduler: time, self, gpus, registry, config: TEST_CONFIG }
   const core = new LocalControl({
-    ...{
-      ...parts,
-      version: 'x',
-      dataDir: '/data',
-      listening: { warnings: () => [] },
-      networks: { problems: () => [] },
-      seenBefore: () => undefined,
-    },
-    ...{ facadeUrls: () => [], peerAddresses: () => [], devices: { withheld: () => [] } },
+    ...parts,
+    version: 'x',
+    dataDir: '/data',
+    listening: { warnings: () => [] },
+    networks: { problems: () => [] },
+    seenBefore: () => undefined,
+    facadeUrls: () => [],
+    peerAddresses: () => [],
+    devices: { withheld: () => [] },
   } as unknown as ConstructorParameters<typeof LocalControl>[0])
   return create({ ...parts, identity: self, core, dataDir: '/data' } as unknown as Host).handlers
 }
@@ -86,8 +92,13 @@ const poll = async (name: string): Promise<OverviewView> =>
 
 const submit = (name: string, argv: readonly string[], more: Partial<RunRequest> = {}): string =>
   mesh.get(name).node.submitter.submit({
-    ...{ argv, cwd: undefined, env: { SECRET: 'hunter2' }, on: undefined, timeoutMs: undefined },
-    ...{ attached: false, ...more },
+    argv,
+    cwd: undefined,
+    env: { SECRET: 'hunter2' },
+    on: undefined,
+    timeoutMs: undefined,
+    attached: false,
+    ...more,
   }).task.taskId
 
 const statisticsOf = ({ machines }: OverviewView, name: string) =>

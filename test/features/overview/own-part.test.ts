@@ -10,16 +10,27 @@ const NOW = unixMs(1_000_000)
 
 const record = (at: number, more: Partial<TaskRecord> = {}): TaskRecord => ({
   ...newTaskRecord({
-    ...{ taskId: `${at}` as TaskId, idempotencyKey: `k${at}`, scope: 's', on: undefined, demand: {} },
+    taskId: `${at}` as TaskId,
+    idempotencyKey: `k${at}`,
+    scope: 's',
+    on: undefined,
+    demand: {},
     work: { command: { argv: ['/opt/secret-folder/render', '--password=x'], env: { TOKEN: 'x' } } },
-    ...{ attached: false, fallback: 'none', traceparent: '', deadlineUnixMs: undefined },
+    attached: false,
+    fallback: 'none',
+    traceparent: '',
+    deadlineUnixMs: undefined,
     createdUnixMs: unixMs(NOW - 5000),
   }),
   ...more,
 })
 
 const FACTS = {
-  ...{ gpus: undefined, hourOf: () => undefined, waiting: [], guests: [], now: NOW },
+  gpus: undefined,
+  hourOf: () => undefined,
+  waiting: [],
+  guests: [],
+  now: NOW,
   nameOf: (peer: PeerId) => peer as string,
 }
 

@@ -79,9 +79,14 @@ function relaying() {
   const { rules } = rulesOf('[reaction]\non = "task:failed"\nranLongerThan = "1m"\ndo.run = "true"')
   const hearer = { peer: B, record: { rules: { hear: subscriptionsOf(rules) } } } as MemberView
   const common = {
-    ...{ self: nodeId('rented'), clock: time, scheduler: time, logger: silentLogger },
+    self: nodeId('rented'),
+    clock: time,
+    scheduler: time,
+    logger: silentLogger,
     registry: { isAdmin: () => false, nodeIdOf: () => nodeId('rented') },
-    ...{ subscribers: () => [hearer], ownSubscriptions: () => ({}), isRunning: () => true },
+    subscribers: () => [hearer],
+    ownSubscriptions: () => ({}),
+    isRunning: () => true,
     isUnfetched: (taskId: string) => taskId === 'left',
   }
   new Relay({ ...common, rpc: serving, hear: (one) => heard.push(one) })

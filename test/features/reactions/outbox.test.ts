@@ -10,7 +10,9 @@ function scene() {
   const dropped: string[] = []
   const broken = new Set(['phone'])
   const outbox = new Outbox({
-    ...{ clock: time, scheduler: time, wins: async () => true },
+    clock: time,
+    scheduler: time,
+    wins: async () => true,
     async deliver({ name }, { text }) {
       if (broken.has(name)) throw new CodedError('notify.failed')
       if (text.startsWith('bad')) throw new CodedError('notify.refused')

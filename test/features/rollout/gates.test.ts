@@ -135,11 +135,9 @@ async function react({ at, mesh }: Scene, rule: string, outcome: 'fired' | 'watc
   )
   const deeds = new Deeds({
     ...at.a,
-    ...{
-      controlFor: (who) => controlOf(new FakeControl()).as(who, CORE_CALLS),
-      post: async () => undefined,
-      wins: async () => true,
-    },
+    controlFor: (who) => controlOf(new FakeControl()).as(who, CORE_CALLS),
+    post: async () => undefined,
+    wins: async () => true,
     deliver: () => Promise.reject(new CodedError('notify.failed')),
   })
   for (const one of set.rules)

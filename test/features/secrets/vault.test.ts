@@ -9,8 +9,13 @@ import { temporaryFolder } from '../../node/control/harness.ts'
 const [ONE, OTHER] = [taskId('1'), taskId('2')]
 const secrets = { A: 'shell' }
 const requestWith = (value: string) => ({
-  ...{ argv: ['x'], env: {}, cwd: undefined, on: undefined, timeoutMs: undefined },
-  ...{ secrets, secretValues: { A: value } },
+  argv: ['x'],
+  env: {},
+  cwd: undefined,
+  on: undefined,
+  timeoutMs: undefined,
+  secrets,
+  secretValues: { A: value },
 })
 
 async function opened(given?: string, key = 'key of desk') {

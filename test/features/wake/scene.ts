@@ -114,7 +114,11 @@ export class WakeScene {
     }
     machine.parts = createWaking(
       {
-        ...{ ...entry, self: entry.peer, clock: entry.time, scheduler: entry.time, logger: silentLogger },
+        ...entry,
+        self: entry.peer,
+        clock: entry.time,
+        scheduler: entry.time,
+        logger: silentLogger,
         events: { record: entry.log.record, listen: (listener) => void listeners.push(listener) },
         system: this.systemOf(name, machine),
       },

@@ -47,7 +47,9 @@ const wsl: Scene = { totalMib: 8192, unlistedMib: 2844, programs: [['G', '/Xwayl
 
 export const JETSON: Scene = {
   uuid: '54d0709b-558d-5a59-9c65-0c5fc14a21a4',
-  ...{ totalMib: 0, unlistedMib: 0, programs: [] },
+  totalMib: 0,
+  unlistedMib: 0,
+  programs: [],
   lacks: [
     'nvmlDeviceGetMemoryInfo',
     'nvmlDeviceGetComputeRunningProcesses',

@@ -60,7 +60,8 @@ export async function listening(
     metrics: { ...credentials, mesh, handler: { read: async () => '# nothing\n', targets: () => [] } },
     words: { begin: noWords, confirm: noWords },
     legacy: {
-      ...{ ...credentials, mesh },
+      ...credentials,
+      mesh,
       options: {
         scopeId: undefined,
         staleAfterMs: 0,

@@ -62,7 +62,10 @@ class Desk {
     }
     const status = { configuration: NO_CONFIGURATION, configurationIndex: 0, commitIndex: 0 }
     return new PeerGenerations({
-      ...{ rpc, meta, scheduler: this.time, logger: silentLogger },
+      rpc,
+      meta,
+      scheduler: this.time,
+      logger: silentLogger,
       transport: { onPeer } as unknown as Transport,
       clock: { now: () => this.time.now() as never, wall: () => 0 as never },
       core: { pledges: this.pledges, status: status as unknown as RaftStatus },

@@ -17,7 +17,12 @@ function scene(isOn = true) {
   const hasWaitingTasks = vi.fn(() => facts.waits)
   const whileDenied = vi.fn()
   const awake = new KeepAwake({
-    ...{ whileDenied, isOn, scheduler: time, logger: silentLogger, beforeSleep, hasWaitingTasks },
+    whileDenied,
+    isOn,
+    scheduler: time,
+    logger: silentLogger,
+    beforeSleep,
+    hasWaitingTasks,
     takeLock: (kind, listener) => {
       taken.push(kind)
       locks.set(kind, listener)

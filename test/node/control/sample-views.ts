@@ -324,8 +324,15 @@ export const result = (fields: Partial<TaskView> = {}): RunEvent => ({
 })
 
 const gpu = (uuid: string, more: Partial<GpuView>): GpuView => ({
-  ...{ uuid, name: 'NVIDIA GeForce RTX 4090', memoryMib: 24_576, freeMib: 24_064, state: 'free' },
-  ...{ reason: undefined, heldBy: undefined, nvlinkGroup: undefined, computeCapability: '8.9' },
+  uuid,
+  name: 'NVIDIA GeForce RTX 4090',
+  memoryMib: 24_576,
+  freeMib: 24_064,
+  state: 'free',
+  reason: undefined,
+  heldBy: undefined,
+  nvlinkGroup: undefined,
+  computeCapability: '8.9',
   isSystemMemory: false,
   now: undefined,
   ...more,
@@ -333,20 +340,37 @@ const gpu = (uuid: string, more: Partial<GpuView>): GpuView => ({
 
 export const GPUS: readonly NodeGpusView[] = [
   {
-    ...{ nodeId: DESK, self: true, isThere: true, driver: '550.54.14', cuda: '12.4', trouble: undefined },
+    nodeId: DESK,
+    self: true,
+    isThere: true,
+    driver: '550.54.14',
+    cuda: '12.4',
+    trouble: undefined,
     gpus: [
       gpu('GPU-1f2e3d4c-aaaa', {
-        ...{ state: 'foreign', reason: 'gpu_foreign_use', heldBy: '4242 blender', freeMib: 12_288 },
+        state: 'foreign',
+        reason: 'gpu_foreign_use',
+        heldBy: '4242 blender',
+        freeMib: 12_288,
         now: {
-          ...{ usedMib: 12_100, gpuPercent: 97, temperatureC: 71, powerW: 320, slowdowns: ['power_cap'] },
+          usedMib: 12_100,
+          gpuPercent: 97,
+          temperatureC: 71,
+          powerW: 320,
+          slowdowns: ['power_cap'],
           programs: [{ pid: 4242, name: 'blender', usedMib: 11_264 }],
           evidence: [],
         },
       }),
       gpu('GPU-5a6b7c8d-bbbb', {
-        ...{ state: 'quarantined', reason: 'gpu_critical_error' },
+        state: 'quarantined',
+        reason: 'gpu_critical_error',
         now: {
-          ...{ usedMib: 0, gpuPercent: 0, temperatureC: undefined, powerW: undefined, slowdowns: [] },
+          usedMib: 0,
+          gpuPercent: 0,
+          temperatureC: undefined,
+          powerW: undefined,
+          slowdowns: [],
           programs: [],
           evidence: [{ reason: 'gpu_critical_error', detail: 'Xid 79', atUnixMs: unixMs(NOW - 180_000) }],
         },
@@ -355,7 +379,12 @@ export const GPUS: readonly NodeGpusView[] = [
     others: [{ layer: 'drm', name: 'AMD 1002:744c (amdgpu)', memoryMib: 16_384 }],
   },
   {
-    ...{ nodeId: ATTIC, self: false, isThere: true, driver: '550.54.14', cuda: '12.4', trouble: undefined },
+    nodeId: ATTIC,
+    self: false,
+    isThere: true,
+    driver: '550.54.14',
+    cuda: '12.4',
+    trouble: undefined,
     gpus: [gpu('GPU-9e8d7c6b-cccc', { state: 'leased', reason: 'gpu_leased', heldBy: '81', freeMib: 0 })],
     others: [],
   },

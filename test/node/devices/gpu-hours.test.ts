@@ -6,7 +6,8 @@ const MINUTE = 60_000
 
 const sample = (gpuPercent: number | undefined, uuid = 'GPU-1'): Gpu =>
   ({
-    ...{ uuid, usedMib: 500 },
+    uuid,
+    usedMib: 500,
     facts: {
       utilization:
         gpuPercent === undefined ? { missing: 'unsupported', reason: '' } : { value: { gpuPercent } },

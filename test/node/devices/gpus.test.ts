@@ -155,8 +155,11 @@ describe('a machine with 2 GPUs', () => {
   it('one of them divided: its parts are offered, and what is against it is against them all', () => {
     const machine = new Machine()
     const part = (uuid: string) => ({
-      ...{ uuid: { value: uuid }, name: { value: 'MIG 1g.5gb' }, number: { value: 1 } },
-      ...{ memory: memory(5000, 0), processes: { value: [] } },
+      uuid: { value: uuid },
+      name: { value: 'MIG 1g.5gb' },
+      number: { value: 1 },
+      memory: memory(5000, 0),
+      processes: { value: [] },
     })
     const mig = { value: { isEnabled: true, instances: [part('MIG-a'), part('MIG-b')] } } as const
     machine.sample({ mig }, {})
@@ -448,8 +451,11 @@ describe('AMD beside NVIDIA', () => {
     expect([first, third].map((one) => machine.gpus.environmentOf(executionIdOf(one)))).toEqual([
       { CUDA_VISIBLE_DEVICES: 'GPU-0', NVIDIA_VISIBLE_DEVICES: 'GPU-0', HIP_VISIBLE_DEVICES: '' },
       {
-        ...{ CUDA_VISIBLE_DEVICES: '', NVIDIA_VISIBLE_DEVICES: 'void', DRI_PRIME: 'pci-0000_03_00_0!' },
-        ...{ ROCR_VISIBLE_DEVICES: '1', HIP_VISIBLE_DEVICES: '0' },
+        CUDA_VISIBLE_DEVICES: '',
+        NVIDIA_VISIBLE_DEVICES: 'void',
+        DRI_PRIME: 'pci-0000_03_00_0!',
+        ROCR_VISIBLE_DEVICES: '1',
+        HIP_VISIBLE_DEVICES: '0',
       },
     ])
     expect([first, third].map((one) => machine.gpus.deviceFilesOf(executionIdOf(one)).length)).toEqual([0, 1])

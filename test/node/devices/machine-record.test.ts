@@ -22,7 +22,9 @@ const gpu = (index: number, more: Partial<OfferedGpu> = {}): OfferedGpu => ({
   heldBy: undefined,
   nvlinkGroup: undefined,
   isSystemMemory: false,
-  ...{ facts: played(index), users: [], evidence: [] },
+  facts: played(index),
+  users: [],
+  evidence: [],
   ...more,
 })
 
@@ -88,7 +90,9 @@ describe('the record of a machine', () => {
 
   it('with a GPU of another maker counts it, and no task can have it', () => {
     const amd: SystemGpu = {
-      ...{ layer: 'drm', id: '0000:03:00.0', name: 'AMD' },
+      layer: 'drm',
+      id: '0000:03:00.0',
+      name: 'AMD',
       memoryMib: 16_384,
     }
     const record = told([], {}, { sample: ABSENT, others: [amd] })
@@ -131,14 +135,24 @@ describe('the record of a machine', () => {
       const gpus = Array.from({ length: devices }, (_, index) =>
         gpu(index, {
           uuid: `GPU-11111111-2222-3333-4444-${String(index).padStart(12, '0')}`,
-          ...{ name: long, state: 'foreign', reason: 'gpu_foreign_use', heldBy: long, nvlinkGroup: 1 },
+          name: long,
+          state: 'foreign',
+          reason: 'gpu_foreign_use',
+          heldBy: long,
+          nvlinkGroup: 1,
         }),
       )
       const record = conform(
         nodeRecordSchema,
         {
-          ...{ id: 'workstation', version: '0.1.0', last_seen_unix_ms: Date.now(), scope_id: 'x'.repeat(16) },
-          ...{ peer_id: 'x'.repeat(52), remote_execute: true, running_tasks: 3, voter_policy: 'auto' },
+          id: 'workstation',
+          version: '0.1.0',
+          last_seen_unix_ms: Date.now(),
+          scope_id: 'x'.repeat(16),
+          peer_id: 'x'.repeat(52),
+          remote_execute: true,
+          running_tasks: 3,
+          voter_policy: 'auto',
           addresses: Array.from({ length: 8 }, () => '/ip4/192.168.100.100/tcp/9846'),
           facade_urls: ['http://192.168.100.100:9847'],
           functions: Array.from({ length: functions }, () => 'x'.repeat(LIMITS.functionNameCharsMax)),

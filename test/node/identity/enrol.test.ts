@@ -168,7 +168,9 @@ describe('enrolment: the answer', () => {
     const { request, verify } = joinerOf(text)
     const record = mesh.invites.get(request.inviteId)
     const foreign = answerOf(mesh, request, {
-      ...{ record, rootPublicKey: other.rootKey.publicKey, signer: other.rootKey },
+      record,
+      rootPublicKey: other.rootKey.publicKey,
+      signer: other.rootKey,
     })
     expect(await codeOf(() => verify(foreign))).toBe('enrol.wrong_root')
   })

@@ -339,7 +339,13 @@ describe('join, when something else answers', () => {
       const record = { derivedKey: new Uint8Array(32) }
       const nowUnixMs = clock.wallMs
       return createEnrolAnswer({
-        ...{ record, request, rootPublicKey, signer, credential, roster: [], nowUnixMs },
+        record,
+        request,
+        rootPublicKey,
+        signer,
+        credential,
+        roster: [],
+        nowUnixMs,
       })
     })
     const through = forgeInvite(text, (content) => content.with(0, urls))

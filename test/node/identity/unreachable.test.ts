@@ -8,7 +8,11 @@ test('join: an address at which nothing listens is told in words', async () => {
   const mesh = new TestMesh()
   const dataDir = await temporaryFolder()
   const joined = joinScope({
-    ...{ dataDir, inviteText: mesh.invite([url]), nodeId: 'laptop', addresses: [], clock: mesh.clock },
+    dataDir,
+    inviteText: mesh.invite([url]),
+    nodeId: 'laptop',
+    addresses: [],
+    clock: mesh.clock,
     prepare: async () => undefined,
   })
   await expect(joined).rejects.toThrow(`${url}: no program listens at the address`)

@@ -10,7 +10,9 @@ const NOW = 1_000_000
 
 const codes = (machines: readonly MeshMachineView[], status: Partial<StatusView> = {}, givenUnixMs = 0) =>
   bannersOf({
-    ...{ now: NOW, status: { ...STATUS, ...status }, machines },
+    now: NOW,
+    status: { ...STATUS, ...status },
+    machines,
     orders: [{ node: nodeId('attic'), givenUnixMs: unixMs(givenUnixMs) }],
   }).map(({ code, node, subject }) => [code, node, subject].filter((part) => part !== undefined).join(' '))
 
@@ -71,7 +73,9 @@ it('an order that was given just now is on its way', () => {
 it('a missing leader and the warnings of `populi status` come first, in the same words', () => {
   const authority = { ...STATUS.authority, leader: undefined, voters: [nodeId('attic')] }
   const found = bannersOf({
-    ...{ now: NOW, status: { authority, warnings: ['nas has lost its log'] }, orders: [] },
+    now: NOW,
+    status: { authority, warnings: ['nas has lost its log'] },
+    orders: [],
     machines: [machine('attic', { clockAheadMs: 9000 })],
   })
   expect(found.map(({ code }) => code)).toEqual(['authority.no_leader', 'warning', 'clock.apart'])

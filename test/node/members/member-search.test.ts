@@ -4,8 +4,15 @@ import type { TailnetMachine } from '../../../src/net/tailscale/index.ts'
 import { matchMachines } from '../../../src/node/members/member-search.ts'
 
 const machine = (hostName: string, host: number, more: Partial<TailnetMachine> = {}): TailnetMachine => ({
-  ...{ hostName, dnsName: '', addresses: [`100.64.0.${host}`], userId: 1, isOnline: true },
-  ...{ keyExpiresUnixMs: undefined, relay: undefined, routes: [], ...more },
+  hostName,
+  dnsName: '',
+  addresses: [`100.64.0.${host}`],
+  userId: 1,
+  isOnline: true,
+  keyExpiresUnixMs: undefined,
+  relay: undefined,
+  routes: [],
+  ...more,
 })
 
 test.each<[string, TailnetMachine[], { hostname?: string; hosts?: string[] }, number[]]>([

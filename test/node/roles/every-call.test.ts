@@ -96,8 +96,15 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
       throw reached
     }
     serveFiles({
-      ...{ rpc: serving, transport: right, rights: rightsOf(role), checkpointsOf: reach, findTask: reach },
-      ...{ catchUp: reach, isAtWork: () => true, inputs: { serve: reach }, onReleased: reach },
+      rpc: serving,
+      transport: right,
+      rights: rightsOf(role),
+      checkpointsOf: reach,
+      findTask: reach,
+      catchUp: reach,
+      isAtWork: () => true,
+      inputs: { serve: reach },
+      onReleased: reach,
       client: { serve: async () => reach() } as unknown as FilesClient,
       paths: {
         isGiven: (_: PeerId, { path }: { path: string }) => path === '/given',

@@ -94,7 +94,12 @@ const MESSAGES: {
   remote_task_window: { ...attempt, columns: 80, rows: 25 },
   remote_task_files: { ...attempt, files: 1, filesTotal: 1, bytes: 1, bytesTotal: 1 },
   remote_task_result: {
-    ...{ ...attempt, task_id: 1, success: true, result: null, error: null, starts: 1 },
+    ...attempt,
+    task_id: 1,
+    success: true,
+    result: null,
+    error: null,
+    starts: 1,
     outcome: { cause: 'exited', quiet: true, outputBytes: 0 },
   },
   remote_task_result_ack: attempt,

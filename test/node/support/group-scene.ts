@@ -47,8 +47,14 @@ export class GroupScene {
   submit(commands: readonly string[], options: Options = {}, at = 'a'): Submission {
     this.lastId += ID_STEP
     return this.mesh.get(at).node.submitter.submit({
-      ...{ argv: commands, cwd: undefined, env: {}, on: undefined, timeoutMs: undefined },
-      ...{ machines: commands.length, attached: false, demand: { resources: { gpus: 1 } } },
+      argv: commands,
+      cwd: undefined,
+      env: {},
+      on: undefined,
+      timeoutMs: undefined,
+      machines: commands.length,
+      attached: false,
+      demand: { resources: { gpus: 1 } },
       names: { taskId: taskId(String(this.lastId)), idempotencyKey: `key${this.lastId}` },
       ...options,
     })

@@ -41,8 +41,12 @@ export class VirtualGpus implements TaskDevices {
       cuda_driver_version: '12.4',
       gpu_free_mib: offered.map(({ freeMib }) => freeMib),
       gpus: offered.map(({ uuid, name, memoryMib, state, heldBy, nvlinkGroup }) => ({
-        ...{ uuid, name, state, memory_mib: memoryMib },
-        ...{ held_by: heldBy, nvlink_group: nvlinkGroup },
+        uuid,
+        name,
+        state,
+        memory_mib: memoryMib,
+        held_by: heldBy,
+        nvlink_group: nvlinkGroup,
       })),
     }
   }

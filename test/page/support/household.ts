@@ -13,7 +13,9 @@ const usage = (
   freeGib: number,
   freeGb: number,
 ): UsageView => ({
-  ...{ cores, cpuPercent, memory: { bytes: gib * 2 ** 30, freeBytes: freeGib * 2 ** 30 } },
+  cores,
+  cpuPercent,
+  memory: { bytes: gib * 2 ** 30, freeBytes: freeGib * 2 ** 30 },
   disk: { bytes: 1e12, freeBytes: freeGb * 1e9 },
 })
 const USAGE: Readonly<Record<string, UsageView>> = {

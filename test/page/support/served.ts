@@ -25,7 +25,10 @@ export async function served(view: Partial<OverviewView> = {}, role: Role = 'adm
   const audit = new Audit({ record: () => undefined, listen: () => () => undefined }, DESK)
   const start = async () => {
     const dashboard = new Dashboard({
-      ...{ clock: time, scheduler: time, logger: silentLogger, identity: { nodeId: DESK } },
+      clock: time,
+      scheduler: time,
+      logger: silentLogger,
+      identity: { nodeId: DESK },
       stores: { meta: { get: (key) => disk.get(key), put: async (key, value) => void disk.set(key, value) } },
       audit,
       rights: new Rights({ self: STATUS.peerId, roleOf: () => role, nameOf: () => DESK }),

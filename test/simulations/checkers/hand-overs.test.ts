@@ -7,10 +7,18 @@ import { ada, bob, Told, task } from './told.ts'
 
 const OF_TASK = { node: ada, task: task(1) }
 const stored = (state: Observed<'hand-over-noted'>['state']): ObservedFact => ({
-  ...{ type: 'hand-over-noted', ...OF_TASK, state },
+  type: 'hand-over-noted',
+  ...OF_TASK,
+  state,
 })
 const recorded = (node: PeerId, state: string): ObservedFact => ({
-  ...{ type: 'task-recorded', ...OF_TASK, node, state, attached: false, worker: undefined, leaseId: 0 },
+  type: 'task-recorded',
+  ...OF_TASK,
+  node,
+  state,
+  attached: false,
+  worker: undefined,
+  leaseId: 0,
 })
 const WITHDRAWN: ObservedFact = { type: 'hand-over-withdrawn', ...OF_TASK }
 const RESTART = new Told().begins(ada).observations

@@ -129,7 +129,9 @@ async function queryOf(
   const { createdUnixMs, taskId } =
     before === undefined ? NO_TASK : await cli.client.task(await cli.task(before))
   return {
-    ...{ node, text: words.join(' '), partOf: array?.taskId },
+    node,
+    text: words.join(' '),
+    partOf: array?.taskId,
     mesh: mesh === true || array?.submitter !== undefined,
     // Programs have always got the members, and an array itself runs on no machine.
     members: (cli.json && mesh !== true) || node !== undefined ? 'all' : 'folded',

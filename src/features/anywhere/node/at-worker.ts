@@ -51,19 +51,26 @@ export class AtWorker {
       stayed: [],
     }
     return {
-      ...{ taskId: String(record.taskId) as TaskId, source: 'worker', submitter },
-      ...{ name: shared?.name, partOf: shared?.part_of, typedOn: shared?.typed_on },
+      taskId: String(record.taskId) as TaskId,
+      source: 'worker',
+      submitter,
+      name: shared?.name,
+      partOf: shared?.part_of,
+      typedOn: shared?.typed_on,
       argv: command?.argv ?? [(work && functionOf(work)?.name) ?? ''],
       attached: record.attachedTtlMs !== undefined,
       ...(command?.terminal && { terminal: true }),
       state: final ?? (outcome ? 'fallback' : starts > 0 ? 'running' : 'offered'),
       ...(outcome && !final && { waits: `waits for ${submitter}, which decides about another attempt` }),
-      ...{ node: this.host.identity.nodeId, leaseId: record.leaseId },
+      node: this.host.identity.nodeId,
+      leaseId: record.leaseId,
       reason: outcome && REASONS[outcome.cause],
       createdUnixMs: shared?.created_unix_ms ?? this.host.clock.wall(),
       endedUnixMs: final && runs.at(-1)?.atUnixMs,
-      ...{ exitCode: outcome?.exitCode, signal: outcome?.signal },
-      ...{ error: outcome?.error, errorCode: outcome?.errorCode },
+      exitCode: outcome?.exitCode,
+      signal: outcome?.signal,
+      error: outcome?.error,
+      errorCode: outcome?.errorCode,
       ...(command?.files && { folder: { path: command.files.name, home } }),
     }
   }
@@ -73,12 +80,12 @@ export class AtWorker {
     const kept = await attempt.keptOutput()
     return {
       ...bareDetail(this.view(record)),
-      ...{ runs: record.runs, starts: record.starts, execution: executionIdOf(record) },
+      runs: record.runs,
+      starts: record.starts,
+      execution: executionIdOf(record),
       demand: record.resources === undefined ? {} : { resources: record.resources },
-      ...{
-        outputBytes: (record.shared?.output_base ?? 0) + kept.end,
-        outputBytesKept: kept.end - kept.begin,
-      },
+      outputBytes: (record.shared?.output_base ?? 0) + kept.end,
+      outputBytesKept: kept.end - kept.begin,
     }
   }
 
@@ -112,7 +119,8 @@ export class AtWorker {
       const isOver = finalStateOf(attempt.task.record) !== undefined
       const kept = await attempt.keptOutput()
       const log = {
-        ...{ begin: base + kept.begin, end: base + kept.end },
+        begin: base + kept.begin,
+        end: base + kept.end,
         read: async (from: number, bytesMax: number) =>
           (await kept.read(Math.max(0, from - base), bytesMax)).map((one) => ({
             ...one,

@@ -35,7 +35,11 @@ async function copyOfMesh({ identity, clock, registry, config, node, network }: 
     isVoter: configuration.voters.includes(peer) || configuration.votersOutgoing.includes(peer),
   })
   return encode({
-    ...{ scopeId, rootPublicKey, madeUnixMs: clock.wall(), term, index: machine.appliedIndex },
+    scopeId,
+    rootPublicKey,
+    madeUnixMs: clock.wall(),
+    term,
+    index: machine.appliedIndex,
     self: machineOf(identity.credential),
     others: registry
       .list()

@@ -54,7 +54,10 @@ async function askSurvivors(
   witnesses: readonly Machine[],
 ): Promise<{ readonly newer: readonly Machine[]; readonly located: readonly Machine[] }> {
   const network = new MeshNetwork({
-    ...{ scopeId: mesh.scopeId, listen: [], logger: silentLogger, clock: new SystemClock() },
+    scopeId: mesh.scopeId,
+    listen: [],
+    logger: silentLogger,
+    clock: new SystemClock(),
     privateKeySeed: present(files['identity.key'], 'the key in a backup'),
     isAdmitted: (peer) => witnesses.some((witness) => witness.peer === peer),
     random: new Random(randomInt(2 ** 32)),

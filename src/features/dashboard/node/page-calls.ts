@@ -22,8 +22,12 @@ import { curvesOf } from './task-curves.ts'
 import { outputPiece, searchOutput } from './task-output.ts'
 
 export const USED_CALLS = {
-  ...{ ...CORE_CALLS, ...OVERVIEW_CALLS, ...ARTIFACT_CALLS },
-  ...{ ...ANYWHERE_CALLS, ...SCHEDULE_CALLS, ...MODELS_CALLS },
+  ...CORE_CALLS,
+  ...OVERVIEW_CALLS,
+  ...ARTIFACT_CALLS,
+  ...ANYWHERE_CALLS,
+  ...SCHEDULE_CALLS,
+  ...MODELS_CALLS,
 }
 type UsedCall = keyof typeof USED_CALLS
 
@@ -97,7 +101,9 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
     // A search in commands would tell what they contain.
     const seesCommands = asked.browser.may.includes('output')
     const { tasks, ...page } = await allowed(asked, 'searchTasks').searchTasks({
-      ...{ ...query, mesh: seesMesh(asked), limit: LIMITS.pageTasksMax },
+      ...query,
+      mesh: seesMesh(asked),
+      limit: LIMITS.pageTasksMax,
       [seesCommands ? 'text' : 'name']: text || undefined,
     })
     const rows = tasks.map((task) => ({

@@ -36,7 +36,9 @@ export async function curvesOf(
     metrics.find((name) => name.includes('loss')) ??
     metrics[0]
   return {
-    ...{ metrics, metric, hasMore: Math.max(ids.length, all.length) > LIMITS.pageCurvesMax },
+    metrics,
+    metric,
+    hasMore: Math.max(ids.length, all.length) > LIMITS.pageCurvesMax,
     tasks: read.map(({ curves, hasFailed: _, ...task }) => ({ ...task, curve: curves.get(metric ?? '') })),
     isFinal: chosen.every(({ isFinal }) => isFinal) && !read.some(({ hasFailed }) => hasFailed),
   }

@@ -105,7 +105,10 @@ async function examine(cli: Cli, about: string | undefined, status: Facts['statu
   ])
   const [only] = examined.members
   return {
-    ...{ status, nodes, examined, service },
+    status,
+    nodes,
+    examined,
+    service,
     isMeshOff: switched?.switches.some(({ name, on }) => name === 'mesh' && !on) === true,
     about: about === undefined ? undefined : (only?.node ?? status.nodeId),
     user: userOf(cli.io),

@@ -21,10 +21,14 @@ interface Report {
 
 export function reportOf(findings: readonly Finding[], facts: Facts | undefined): Report {
   const system = {
-    ...{ platform: platform(), arch: arch(), isWsl: isWsl(), nodeJs: process.version },
+    platform: platform(),
+    arch: arch(),
+    isWsl: isWsl(),
+    nodeJs: process.version,
     // The owner of a self-built kernel may have put a name after its number.
     kernel: /^[\d.]*/.exec(release())?.[0] ?? '',
-    ...{ cores: usableCores(), memoryBytes: usableMemoryBytes() },
+    cores: usableCores(),
+    memoryBytes: usableMemoryBytes(),
   }
   const found = findings.map(({ code, node }) => ({ code, node }))
   return { format: 1, system, ...new Placeholders().put({ findings: found, facts }) }

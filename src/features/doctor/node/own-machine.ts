@@ -21,7 +21,10 @@ export async function ownMachine(
     isMacos() ? findDeniedFolders() : undefined,
   ])
   return {
-    ...{ dataDir, isDiskFull: isFull, tailscale, sleepLockDeniedTo: rule?.isDenied ? rule.user : undefined },
+    dataDir,
+    isDiskFull: isFull,
+    tailscale,
+    sleepLockDeniedTo: rule?.isDenied ? rule.user : undefined,
     ...(rule?.isDenied === false && { sleepLockNeedsLoginOf: rule.user }),
     ...(wsl && { wsl }),
     ...(deniedFolders && { deniedFolders }),

@@ -29,11 +29,17 @@ export function keptText(
 ): string {
   const rows: readonly Row[] = [
     ...copies.map(({ name, of, files, bytes, unusedMs, isTaken }) => ({
-      ...{ what: `folder ${name}${of === undefined ? '' : ` of ${of}`}`, files, bytes, ageMs: unusedMs },
+      what: `folder ${name}${of === undefined ? '' : ` of ${of}`}`,
+      files,
+      bytes,
+      ageMs: unusedMs,
       kept: isTaken ? 'in use' : 'until space is needed',
     })),
     ...results.map(({ taskId, files, bytes, ageMs, leftMs }) => ({
-      ...{ what: `results of task ${taskId}`, files, bytes, ageMs },
+      what: `results of task ${taskId}`,
+      files,
+      bytes,
+      ageMs,
       kept: `until fetched, or until ${moment(now + leftMs).slice(0, 10)}`,
     })),
   ]

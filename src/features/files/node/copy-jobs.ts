@@ -75,7 +75,9 @@ export class CopyJobs {
     const { events, nameOf } = this.init
     if (copied === undefined) return
     events.record({
-      ...{ kind: 'link', type: 'link:files_written', node: nameOf(from) as NodeId },
+      kind: 'link',
+      type: 'link:files_written',
+      node: nameOf(from) as NodeId,
       detail: { path: place },
     })
   }

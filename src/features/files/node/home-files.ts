@@ -99,8 +99,16 @@ export class HomeFiles implements ResultDownloads {
     const start = startOf(argv, folder)
     const seen = await client.scan({
       ...(folder.snapshot && !followsEdits && { snapshot: folder.snapshot }),
-      ...{ task: names.taskId, folder: path, also: isLater ? [] : also, keep, after, start, isDryRun },
-      ...{ reuses: true, followsEdits, delivered: delivered.map(({ taskId }) => taskId) },
+      task: names.taskId,
+      folder: path,
+      also: isLater ? [] : also,
+      keep,
+      after,
+      start,
+      isDryRun,
+      reuses: true,
+      followsEdits,
+      delivered: delivered.map(({ taskId }) => taskId),
       startsAtOnce: request.attached !== false && request.array === undefined,
       alsoIfThere: [
         ...alsoIfThere,

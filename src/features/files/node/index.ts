@@ -60,7 +60,14 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
   const tunnels = new FileTunnels(streams)
   const scheduler = new EndingScheduler(host.scheduler)
   const parts = {
-    ...{ ...host, ...peerContextOf(host), rights, logger, client, tunnels, scheduler, disk: COPY_PATHS },
+    ...host,
+    ...peerContextOf(host),
+    rights,
+    logger,
+    client,
+    tunnels,
+    scheduler,
+    disk: COPY_PATHS,
     isTooOld: (peer: PeerId) => features.lacks(peer, 'files'),
     lacksLiveResults: (peer: PeerId) => features.lacks(peer, 'live_results'),
     isAdmin: (peer: PeerId) => registry.isAdmin(peer),
@@ -112,7 +119,9 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
       snapshot: (request) => answerSnapshot(home, client, request),
       results: (id, request) => results(submitter.find(taskId(id)), submitter.membersOf(taskId(id)), request),
     },
-    ...{ taskFiles, resultDownloads: home, folders: home },
+    taskFiles,
+    resultDownloads: home,
+    folders: home,
     service: { keeperFiles, transfers: { client, sourceAt: (...at) => sourceAt(parts, ...at), isLostLink } },
     cautions: () =>
       unfetchedCautions(
@@ -139,7 +148,9 @@ function serveTaskFiles(
   const { checkpointsOf, guestCopyOf } = taskFiles
   const lacksSharing = (peer: PeerId): boolean => features.lacks(peer, 'shared_folders')
   serveFiles({
-    ...{ ...parts, checkpointsOf, guestCopyOf },
+    ...parts,
+    checkpointsOf,
+    guestCopyOf,
     inputs: new TaskInputs({
       ...parts,
       submitter,
@@ -172,7 +183,11 @@ function placeOf({ node, identity }: Host, id: TaskId): TaskPlace {
   const { idempotencyKey, work, submitter, leaseId, serial, starts, outcome, resources } = offer
   return {
     demand: { resources },
-    ...{ taskId: id, idempotencyKey, work, submitter, state: outcome ? 'fallback' : 'running' },
+    taskId: id,
+    idempotencyKey,
+    work,
+    submitter,
+    state: outcome ? 'fallback' : 'running',
     attempt: { peer: identity.peerId, nodeId: identity.nodeId, started: starts > 0, leaseId, serial },
   }
 }

@@ -79,7 +79,8 @@ export class KeptByNodes {
     })
     for (const execution of done?.results ?? [])
       events.record({
-        ...{ kind: 'task', type: 'task:files_deleted' },
+        kind: 'task',
+        type: 'task:files_deleted',
         detail: { taskId: taskOfResults(execution), at: 'worker' },
       })
     return { copies: done?.copies ?? 0, bytes: done?.bytes ?? 0 }
@@ -137,7 +138,10 @@ export class KeptByNodes {
         return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken }
       }),
       results: results.map(({ execution, files, bytes, sinceUnixMs, untilUnixMs }) => ({
-        ...{ taskId: taskOfResults(execution), files, bytes, ageMs: since(sinceUnixMs) },
+        taskId: taskOfResults(execution),
+        files,
+        bytes,
+        ageMs: since(sinceUnixMs),
         leftMs: Math.max(0, untilUnixMs - clock.wall()),
       })),
       roomBytes,

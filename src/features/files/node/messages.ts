@@ -22,7 +22,9 @@ const inside = path.refine((text) => !text.split('/').includes('..'), 'must not 
 
 /** A path may begin with `../`, because commands write beside their folder too. */
 const locateRequest = z.object({
-  ...{ workspace: id, execution: id, owner: id.optional() },
+  workspace: id,
+  execution: id,
+  owner: id.optional(),
   path: path.refine(
     (text) => inside.safeParse(text.replace(/^\.\.\//, '')).success,
     'must not lead out of the copy',

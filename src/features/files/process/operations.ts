@@ -236,7 +236,9 @@ export const OPERATIONS = {
   /** Brings a keeper's copy up to date with a snapshot. Results that were not downloaded stay. */
   updateKeeperCopy: {
     request: z.strictObject({
-      ...{ copy: z.string(), name: z.string(), from: sourceSchema },
+      copy: z.string(),
+      name: z.string(),
+      from: sourceSchema,
       /** Paths and patterns that unfinished tasks need although the snapshot may lack them. */
       spared: paths,
       /** Folders whose large earlier results are wanted. */

@@ -79,14 +79,18 @@ async function ownNeeds(
   const { results } = await cli.clientOf(FILES_CALLS).kept({ on: undefined, deletes: false })
   const needs = results.map(
     ({ taskId }): Need => ({
-      ...{ kind: 'results', name: taskId, when: 'removed' },
+      kind: 'results',
+      name: taskId,
+      when: 'removed',
       message: `the files that task ${taskId} has made are only on ${nodeId}`,
       hint: 'fetch them on the machine that submitted the task',
     }),
   )
   if (unfinishedTasks + runningHere > 0)
     needs.push({
-      ...{ kind: 'task', name: 'that has not ended', when: 'off' },
+      kind: 'task',
+      name: 'that has not ended',
+      when: 'off',
       message: `tasks that were submitted or run on ${nodeId} have not ended`,
       hint: 'wait for their end, or cancel them',
     })

@@ -29,7 +29,10 @@ export function create(host: Host): Parts<typeof FLEET_CALLS> {
   })
   const ownAbsence = new OwnAbsence(context)
   const absence = new AbsenceControl({
-    ...{ ...context, ownAbsence, dependents, rights: node.rights },
+    ...context,
+    ownAbsence,
+    dependents,
+    rights: node.rights,
     followCut: () => followMeshSwitch(network, listening),
   })
   return {

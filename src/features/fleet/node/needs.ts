@@ -49,7 +49,10 @@ function needForTask(
   // The members of a running group have entries of their own.
   if (group !== undefined && record.state === 'running') return undefined
   const need = (when: Need['when'], does: string): Need => ({
-    ...{ kind: 'task', name: taskId, when, message: `${titleOf(record)} ${does}` },
+    kind: 'task',
+    name: taskId,
+    when,
+    message: `${titleOf(record)} ${does}`,
     hint: `wait for its end, or use \`populi cancel ${taskId}\` on ${self.nodeId}`,
   })
   const place = hasPlace(record) ? attempt : undefined
@@ -80,13 +83,17 @@ function needForHandedTask({ self }: FleetContext, { nodeId }: Machine, task: Ta
   const { taskId: name, submitter, needsThisNode, folder } = task
   if (needsThisNode !== undefined && (nodeId === self.nodeId || nodeId === submitter))
     return {
-      ...{ kind: 'task', name, when: 'off' },
+      kind: 'task',
+      name,
+      when: 'off',
       message: `task ${name} is being handed over from ${self.nodeId} to ${submitter}`,
       hint: `wait until \`populi tasks\` on ${self.nodeId} no longer says so`,
     }
   if (nodeId !== submitter || folder?.isCopy !== true) return undefined
   return {
-    ...{ kind: 'results', name, when: 'off' },
+    kind: 'results',
+    name,
+    when: 'off',
     message: `the files that task ${name} has made are only on ${nodeId}`,
     hint: `use \`populi files ${name} --get\` on ${self.nodeId}`,
   }
@@ -106,7 +113,9 @@ function needForUnfetchedResults(
   )
     return undefined
   return {
-    ...{ kind: 'results', name: taskId, when: folder.home?.state === 'kept' ? 'removed' : 'off' },
+    kind: 'results',
+    name: taskId,
+    when: folder.home?.state === 'kept' ? 'removed' : 'off',
     message: `the files that ${titleOf(record)} has made are only on ${nodeId}`,
     hint: `use \`populi files ${taskId} --get\` on ${self.nodeId}`,
   }
@@ -119,7 +128,9 @@ function needsForRemoteTasks({ node, self, registry }: FleetContext): readonly N
     if (submitter === self.peer || !registry.isAdmitted(submitter)) return []
     const owner = registry.nameOf(submitter)
     return {
-      ...{ kind: hasEnded ? 'results' : 'task', name: String(record.taskId), when: 'off' },
+      kind: hasEnded ? 'results' : 'task',
+      name: String(record.taskId),
+      when: 'off',
       message: `task ${record.taskId} of ${owner} ${hasEnded ? 'has its result only' : 'runs'} on ${self.nodeId}`,
       hint: `wait until ${owner} has its result`,
     }
@@ -128,7 +139,9 @@ function needsForRemoteTasks({ node, self, registry }: FleetContext): readonly N
 
 /** A program on the machine itself is off whenever the machine is. */
 const needForClient = ({ nodeId }: Machine, address: string): Need => ({
-  ...{ kind: 'client', name: address, when: isLoopback(address) ? 'removed' : 'off' },
+  kind: 'client',
+  name: address,
+  when: isLoopback(address) ? 'removed' : 'off',
   message: `a program at ${address} uses the HTTP address of ${nodeId}`,
   hint: 'give it the address of another admin, which `populi status` shows there',
 })
@@ -137,7 +150,10 @@ function needsForModels({ nodeId }: Machine, models: readonly ModelView[]): read
   const only = new Set(models.map(({ name }) => name))
   for (const { name, node } of models) if (node !== nodeId) only.delete(name)
   return Array.from(only, (name) => ({
-    ...{ kind: 'model', name, when: 'off', message: `only ${nodeId} shares the model ${name}` },
+    kind: 'model',
+    name,
+    when: 'off',
+    message: `only ${nodeId} shares the model ${name}`,
     hint: 'put the model on another machine, and use `populi models share on` there',
   }))
 }
@@ -152,7 +168,9 @@ export function needsForVote(
   if (!voters.includes(peer) || 2 * (others.length - missing.length) > voters.length) return []
   return [
     {
-      ...{ kind: 'vote', name: nodeId, when: 'off' },
+      kind: 'vote',
+      name: nodeId,
+      when: 'off',
       message: `the voters have no majority without ${nodeId}, so tasks that are not bound and schedules without --on stop`,
       hint:
         missing.length > 0
@@ -191,7 +209,9 @@ export const needsForInvites = ({ node }: FleetContext, { peer, nodeId }: Machin
     .openInvites()
     .filter(({ by }) => by === peer)
     .map(({ inviteId, expiresUnixMs }) => ({
-      ...{ kind: 'invite', name: inviteId, when: 'off' },
+      kind: 'invite',
+      name: inviteId,
+      when: 'off',
       message: `only ${nodeId} can answer an invite that is open until ${momentText(expiresUnixMs)}`,
       hint: 'use the invite first, or let it expire',
     }))

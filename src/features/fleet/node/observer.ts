@@ -73,9 +73,18 @@ export class Observer {
     const observation = new Observation(
       this.init,
       {
-        ...{ peer, node: nodeId, observer: self.nodeId, fromUnixMs, forMs, phase: 'away' },
-        ...{ awayMs: 0, unwatchedMs: 0, dueTimes: { all: 0, ran: 0 }, leases: { asked: 0, granted: 0 } },
-        ...{ counted: newestRuns([...node.authority.machine.schedules()]), troubles: [] },
+        peer,
+        node: nodeId,
+        observer: self.nodeId,
+        fromUnixMs,
+        forMs,
+        phase: 'away',
+        awayMs: 0,
+        unwatchedMs: 0,
+        dueTimes: { all: 0, ran: 0 },
+        leases: { asked: 0, granted: 0 },
+        counted: newestRuns([...node.authority.machine.schedules()]),
+        troubles: [],
       },
       'new',
     )

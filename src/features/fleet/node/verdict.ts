@@ -41,7 +41,10 @@ export function verdictOf(watch: Watch): AbsenceView {
     ...(phase === 'over' ? againstReturn(watch) : []),
   ]
   return {
-    ...{ node, observer, fromUnixMs, forMs },
+    node,
+    observer,
+    fromUnixMs,
+    forMs,
     state: phase !== 'over' ? phase : failures.length === 0 ? 'passed' : 'failed',
     evidence: { awayMs, unwatchedMs, dueTimes, leases, back },
     failures,

@@ -118,6 +118,8 @@ export const endedHere = (
   error: string,
   now: UnixMs,
 ): HandOverRecord => ({
-  ...{ ...entry, state: 'over', offer: undefined },
+  ...entry,
+  state: 'over',
+  offer: undefined,
   task: { ...entry.task, state, error, endedUnixMs: now, waits: undefined, needsThisNode: undefined },
 })

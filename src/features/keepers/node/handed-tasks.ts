@@ -219,13 +219,11 @@ export class HandedTasks {
     // It begins with the results and checkpoints of the old task.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {
-      ...{
-        ...this.typedAs(repeated, id, folder?.path),
-        after: undefined,
-        deadlineUnixMs: undefined,
-        awaitsStart: false,
-        ...(secretValues && { secretValues }),
-      },
+      ...this.typedAs(repeated, id, folder?.path),
+      after: undefined,
+      deadlineUnixMs: undefined,
+      awaitsStart: false,
+      ...(secretValues && { secretValues }),
       folderSeen: { after: entry.task.folder?.after },
       keeper: isThere ? entry.request?.keeper : undefined,
     }

@@ -73,7 +73,10 @@ function connect(host: Host): {
     logger: host.logger.child({ room: 'keepers' }),
   }
   const keeper = new Keeper({
-    ...{ ...shared, self: identity.nodeId, submitter: node.submitter, files },
+    ...shared,
+    self: identity.nodeId,
+    submitter: node.submitter,
+    files,
     submit: async (request) => {
       const { taskId: subject } = await core.submitHere(request)
       audit.record({ who: `machine ${request.typedOn}`, action: 'task.submit', subject, isFrequent: true })

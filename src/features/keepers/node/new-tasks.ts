@@ -56,7 +56,10 @@ interface NewTasksInit {
 export function machineOf({ node, registry }: Host, peer: PeerId): Machine {
   const { record, status, self = false } = node.membership.member(peer) ?? {}
   return {
-    ...{ peer, name: registry.nameOf(peer) as Machine['name'], record, isAdmin: registry.isAdmin(peer) },
+    peer,
+    name: registry.nameOf(peer) as Machine['name'],
+    record,
+    isAdmin: registry.isAdmin(peer),
     isThere: self || (status === 'alive' && node.membership.isThere(peer)),
     adminState: node.orders.adminState(peer),
   }
@@ -394,14 +397,22 @@ export class NewTasks {
     }
     const now = host.clock.wall()
     const task = shortened({
-      ...{ taskId, argv: request.argv, name: request.name, attached: false, state: 'queued', source: 'note' },
-      ...{
-        typedOn: host.identity.nodeId,
-        createdUnixMs: now,
-        folder: folder && { path: folder.path, after },
-      },
-      ...{ node: undefined, leaseId: undefined, reason: undefined, endedUnixMs: undefined },
-      ...{ exitCode: undefined, signal: undefined, error: undefined },
+      taskId,
+      argv: request.argv,
+      name: request.name,
+      attached: false,
+      state: 'queued',
+      source: 'note',
+      typedOn: host.identity.nodeId,
+      createdUnixMs: now,
+      folder: folder && { path: folder.path, after },
+      node: undefined,
+      leaseId: undefined,
+      reason: undefined,
+      endedUnixMs: undefined,
+      exitCode: undefined,
+      signal: undefined,
+      error: undefined,
     })
     const entry = {
       taskId,

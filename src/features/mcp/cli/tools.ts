@@ -167,7 +167,10 @@ async function machines({ cli, rights }: AgentCall): Promise<object> {
     freeMemoryMib: node.freeMemoryBytes && Math.floor(node.freeMemoryBytes / MiB),
     gpus: (devices.find((one) => one.nodeId === nodeId)?.gpus ?? []).map(
       ({ name, memoryMib, freeMib, state, reason }) => ({
-        ...{ name, memoryMib, freeMib, state },
+        name,
+        memoryMib,
+        freeMib,
+        state,
         why: reason && sentenceOf(reason),
       }),
     ),

@@ -1,8 +1,14 @@
 /** Hints that let an agent go on. It has tools and their arguments, and no command line. */
 
 const TOOLS: Readonly<Record<string, string>> = {
-  ...{ nodes: 'machines', gpus: 'machines', explain: 'task', logs: 'output' },
-  ...{ tasks: 'tasks', task: 'task', wait: 'wait', cancel: 'cancel' },
+  nodes: 'machines',
+  gpus: 'machines',
+  explain: 'task',
+  logs: 'output',
+  tasks: 'tasks',
+  task: 'task',
+  wait: 'wait',
+  cancel: 'cancel',
 }
 const ARGUMENT =
   /(?<![\w-]|`populi\s[^`]*)--(files|with|on|gpus|gpu-kind|min-vram|cores|memory|image|env|timeout|name)\b(?!-)(?: ([^`]+)(?=`))?/g

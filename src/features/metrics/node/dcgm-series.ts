@@ -92,7 +92,9 @@ export function dcgmFamilies(sample: ReadyPoll, machine: Machine): readonly Fami
     .filter(({ uuid }) => 'value' in uuid)
     .map((device) => ({ device, labels: labelsOf(device, sample, machine) }))
   const whole = Object.entries(SERIES).map(([name, { type, help, of }]) => ({
-    ...{ name: `DCGM_FI_${name}`, type, help },
+    name: `DCGM_FI_${name}`,
+    type,
+    help,
     samples: devices.map(({ device, labels }) => ({ labels, value: of(device) })),
   }))
   const memory = Object.entries(MEMORY).map(([name, { help, of }]) => ({

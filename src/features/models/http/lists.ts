@@ -74,9 +74,13 @@ function tagsEntry(model: ListedModel): object {
   // Clients add `:latest` to a name without a tag before they look it up in this list.
   const tagged = name.includes(':') || isAlias === true ? name : `${name}:latest`
   return {
-    ...{ name: tagged, model: tagged, size: Math.round(sizeBytes), details: UNKNOWN_DETAILS },
+    name: tagged,
+    model: tagged,
+    size: Math.round(sizeBytes),
+    details: UNKNOWN_DETAILS,
     // `ollama list` crashes without a digest, and shows this date as "Never".
-    ...{ digest: hash('sha256', modelKey(name)), modified_at: '0001-01-01T00:00:00.000Z' },
+    digest: hash('sha256', modelKey(name)),
+    modified_at: '0001-01-01T00:00:00.000Z',
   }
 }
 
@@ -87,10 +91,8 @@ function runningEntry(model: ListedModel): object {
     ...tagsEntry(model),
     context_length: factsOf(entry, undefined).contextTokens,
     // The server tells neither. `ollama ps` shows these values as "Unknown" and "Forever".
-    ...{
-      size_vram: fitsGpu === true ? Math.round(sizeBytes) + 1 : 0,
-      expires_at: '2200-01-01T00:00:00.000Z',
-    },
+    size_vram: fitsGpu === true ? Math.round(sizeBytes) + 1 : 0,
+    expires_at: '2200-01-01T00:00:00.000Z',
   }
 }
 
@@ -100,5 +102,7 @@ const distinct = (models: readonly ListedModel[]): readonly ListedModel[] =>
 export const openAiEntry = (model: ListedModel): object => ({
   created: 0,
   ...(isFromOllama(model) ? {} : model.entry),
-  ...{ id: model.name, object: 'model', owned_by: model.node },
+  id: model.name,
+  object: 'model',
+  owned_by: model.node,
 })

@@ -57,7 +57,10 @@ export async function readQuestion(path: CallPath, sent: Buffer, boundary?: stri
   const continues = read('previous_response_id')
   const generates = path === '/api/generate' || path === '/api/chat'
   return {
-    ...{ path, body, model, modelSpan: fields.get('model')?.span },
+    path,
+    body,
+    model,
+    modelSpan: fields.get('model')?.span,
     // With `stream`, a speech server sends audio, which a comment for a waiting client would damage.
     wantsEvents: read('stream') === true && !isOllamaPath(path) && !isForMedia(path),
     conversation: conversationOf(body, fields.get(path === '/v1/responses' ? 'input' : 'messages')),
@@ -76,8 +79,15 @@ async function readForm(path: CallPath, body: Buffer, boundary: string): Promise
   // A character has at most four bytes, so a name that is cut here is still too long.
   const named = body.toString('utf8', start, Math.min(end, start + 4 * LIMITS.modelNameCharsMax + 1))
   return {
-    ...{ path, body, boundary, model: checkedName(named, mayOmitModel(path)), modelSpan },
-    ...{ wantsEvents: false, conversation: undefined, continues: undefined, unloads: false },
+    path,
+    body,
+    boundary,
+    model: checkedName(named, mayOmitModel(path)),
+    modelSpan,
+    wantsEvents: false,
+    conversation: undefined,
+    continues: undefined,
+    unloads: false,
   }
 }
 

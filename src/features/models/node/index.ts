@@ -33,7 +33,11 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
     (host.hooks.one('sleepers')?.of(peer) ?? membership.member(peer))?.record
   let readyAt = host.scheduler.now()
   const context: ModelsContext = {
-    ...{ ...peerContextOf(host), config, rights, gpus, self: host.identity.nodeId },
+    ...peerContextOf(host),
+    config,
+    rights,
+    gpus,
+    self: host.identity.nodeId,
     logger: host.logger.child({ room: 'models' }),
     ownerOf: (pid) => guardian.ownerOfProcess(pid),
     pollGpus: () => devices.renew(DRIVER_TIMEOUT_MS),

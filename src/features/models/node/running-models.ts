@@ -102,7 +102,14 @@ function viewOf(verdict: Verdict): ModelView {
   const { node, offer, fitsGpu, openRequests, hasFailed } = verdict.candidate
   const { name, kind, state, detail, sizeBytes } = offer
   return {
-    ...{ name, node: node.nodeId, server: kind, state, sizeBytes, fitsGpu, openRequests, hasFailed },
+    name,
+    node: node.nodeId,
+    server: kind,
+    state,
+    sizeBytes,
+    fitsGpu,
+    openRequests,
+    hasFailed,
     ...(detail !== undefined && { detail }),
     reasons: verdict.objections,
     why: whyNot(verdict),

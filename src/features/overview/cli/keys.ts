@@ -7,16 +7,19 @@ const ESCAPE = '\u001b'
 
 /** As xterm sends them, in the normal mode and in that for applications, and for the number of a VT220. */
 const SEQUENCES: Readonly<Record<string, Key>> = {
-  ...{ A: 'up', B: 'down', C: 'right', D: 'left', H: 'home', F: 'end' },
-  ...{
-    '1~': 'home',
-    '4~': 'end',
-    '5~': 'page-up',
-    '6~': 'page-down',
-    '7~': 'home',
-    '8~': 'end',
-    '3~': 'backspace',
-  },
+  A: 'up',
+  B: 'down',
+  C: 'right',
+  D: 'left',
+  H: 'home',
+  F: 'end',
+  '1~': 'home',
+  '4~': 'end',
+  '5~': 'page-up',
+  '6~': 'page-down',
+  '7~': 'home',
+  '8~': 'end',
+  '3~': 'backspace',
 }
 
 const CONTROLS: Readonly<Record<string, Key>> = {

@@ -27,7 +27,9 @@ export async function readTasks(
 ): Promise<Lists> {
   const isAdmin = machines.some(({ self, role }) => self && role === undefined)
   const { tasks, next, unasked } = await cli.clientOf(ANYWHERE_CALLS).searchTasks({
-    ...{ mesh: isAdmin, partOf, limit: LIMITS.topTasksMax },
+    mesh: isAdmin,
+    partOf,
+    limit: LIMITS.topTasksMax,
     text: filter.slice(0, LIMITS.taskSearchCharsMax) || undefined,
   })
   const notices = [

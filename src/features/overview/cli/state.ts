@@ -66,8 +66,16 @@ export interface TopState {
 }
 
 export const START: TopState = {
-  ...{ pane: 'mesh', selected: undefined, place: 0, scrolled: 0, filter: '', isTyping: false },
-  ...{ asksToStop: undefined, notice: undefined, listsAll: false, partOf: undefined },
+  pane: 'mesh',
+  selected: undefined,
+  place: 0,
+  scrolled: 0,
+  filter: '',
+  isTyping: false,
+  asksToStop: undefined,
+  notice: undefined,
+  listsAll: false,
+  partOf: undefined,
 }
 
 /** The effect of a key press. */
@@ -131,8 +139,15 @@ function back(state: TopState): TopState {
 
 function stepsOf(key: Key, page: number): number | undefined {
   const steps: Readonly<Record<string, number>> = {
-    ...{ up: -1, k: -1, down: 1, j: 1, 'page-up': -page, 'page-down': page, ' ': page },
-    ...{ home: Number.NEGATIVE_INFINITY, end: Number.POSITIVE_INFINITY },
+    up: -1,
+    k: -1,
+    down: 1,
+    j: 1,
+    'page-up': -page,
+    'page-down': page,
+    ' ': page,
+    home: Number.NEGATIVE_INFINITY,
+    end: Number.POSITIVE_INFINITY,
   }
   return Object.hasOwn(steps, key) ? steps[key] : undefined
 }

@@ -26,7 +26,10 @@ export function assemble(known: Known): OverviewView {
   const { now, self, status } = known
   const machines = known.nodes.map((node) => machineOf(node, known))
   return {
-    ...{ node: self, atUnixMs: now, authority: status.authority, machines },
+    node: self,
+    atUnixMs: now,
+    authority: status.authority,
+    machines,
     ...tasksOf(known),
     banners: status.problems ?? [],
   }
@@ -48,7 +51,9 @@ function machineOf(node: NodeView, { told, gpus }: Known): MeshMachineView {
     ...recorded
   } = gpus.find(({ nodeId }) => nodeId === node.nodeId) ?? {
     ...NO_GPUS,
-    ...{ nodeId: node.nodeId, self: false, isThere: false },
+    nodeId: node.nodeId,
+    self: false,
+    isThere: false,
   }
   return {
     ...node,
@@ -81,9 +86,17 @@ function tasksOf({ now, told, nodes }: Known): Pick<OverviewView, 'tasks' | 'end
       .map(({ taskId, leaseId, name, submitter, inStateMs }): MeshTaskView => {
         const since = unixMs(at - inStateMs)
         return {
-          ...{ taskId, leaseId, name, node, submitter: submitter as NodeId, state: 'running' },
-          ...{ reason: undefined, waits: undefined, now: `runs on ${node}` },
-          ...{ createdUnixMs: since, sinceUnixMs: since },
+          taskId,
+          leaseId,
+          name,
+          node,
+          submitter: submitter as NodeId,
+          state: 'running',
+          reason: undefined,
+          waits: undefined,
+          now: `runs on ${node}`,
+          createdUnixMs: since,
+          sinceUnixMs: since,
         }
       }),
   )

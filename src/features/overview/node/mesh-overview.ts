@@ -100,7 +100,11 @@ export class MeshOverview {
     const members = node.membership.members()
     const told = new Map(members.map((member) => [member.nodeId as string, this.reportOf(member)]))
     return assemble({
-      ...{ now: clock.wall(), self: self.nodeId, status, nodes, told },
+      now: clock.wall(),
+      self: self.nodeId,
+      status,
+      nodes,
+      told,
       gpus: gpusOfMesh(members, gpus.facts),
     })
   }

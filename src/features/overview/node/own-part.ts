@@ -35,7 +35,11 @@ export function ownPart(facts: OwnFacts): OverviewPart {
     .toSorted((a, b) => Number(a.state === 'queued') - Number(b.state === 'queued'))
   const told = ordered.slice(0, LIMITS.overviewTasksMax).map((record) => toldTask(record, facts))
   return fitting({
-    ...{ driver, cuda, trouble: problem, others, usage: facts.usage },
+    driver,
+    cuda,
+    trouble: problem,
+    others,
+    usage: facts.usage,
     gpus: gpus.map((gpu) => ({
       ...gpu,
       hour: hourOf(gpu.uuid),
@@ -48,7 +52,9 @@ export function ownPart(facts: OwnFacts): OverviewPart {
     guests: facts.guests
       .slice(0, LIMITS.overviewTasksMax)
       .map(({ taskId, leaseId, submitter, work, runs, shared }) => ({
-        ...{ taskId: String(taskId) as ToldTask['taskId'], leaseId, submitter: nameOf(submitter) },
+        taskId: String(taskId) as ToldTask['taskId'],
+        leaseId,
+        submitter: nameOf(submitter),
         name: shared?.name ?? (work === undefined ? 'unknown' : nameOfWork(work)),
         inStateMs: age(runs[0]?.atUnixMs ?? now, now),
       })),
@@ -68,7 +74,11 @@ function toldTask(record: TaskRecord, { waiting, now }: OwnFacts): ToldTask {
   // A submitter that was away records the state again when it is back.
   const since = history.find((change) => change.state === state && change.leaseId === attempt?.leaseId)
   return {
-    ...{ taskId, state, reason, node: attempt?.nodeId, leaseId: attempt?.leaseId },
+    taskId,
+    state,
+    reason,
+    node: attempt?.nodeId,
+    leaseId: attempt?.leaseId,
     ...(record.typedOn && { typedOn: record.typedOn }),
     name: name ?? nameOfWork(work),
     // An error may quote the command.

@@ -21,7 +21,16 @@ export function listedTask(task: TaskView, asked: NodeId): ListedTask {
   // An array stays queued while its members run.
   const state = task.state === 'queued' && (array?.unfinished ?? 0) > 0 ? 'running' : task.state
   return {
-    ...{ taskId, state, node, leaseId, reason, createdUnixMs, array, partOf, typedOn, source },
+    taskId,
+    state,
+    node,
+    leaseId,
+    reason,
+    createdUnixMs,
+    array,
+    partOf,
+    typedOn,
+    source,
     name: task.name ?? argv[0]?.split('/').at(-1) ?? 'unknown',
     now: statusText(task),
     waits: undefined,

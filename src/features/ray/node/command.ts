@@ -60,7 +60,9 @@ export function rayParts(argv: readonly string[]): Parts {
 export function rayCommand(command: Command, node: string, resources: Resources = {}): Command {
   const { gpus = 0, cores = resources.max_cores, memory_mib: mib = resources.max_memory_mib } = resources
   const settings = {
-    ...{ node, gpus, waitSeconds: LIMITS.rayHeadWaitMsMax / 1000 },
+    node,
+    gpus,
+    waitSeconds: LIMITS.rayHeadWaitMsMax / 1000,
     cores: cores && Math.max(1, Math.floor(cores)),
     memoryBytes: mib && mib * 2 ** 20,
     objectStoreBytes: mib && Math.max(OBJECT_STORE_MIB_MIN, Math.floor(mib * OBJECT_STORE_SHARE)) * 2 ** 20,

@@ -134,7 +134,8 @@ export class Deeds {
     const node = act.node ?? event.node
     if (node === undefined || event.isHearsay === true)
       throw new CodedError('input.invalid', {
-        ...{ field: `event for ${act.type}`, got: event.type },
+        field: `event for ${act.type}`,
+        got: event.type,
         accepts: 'an event about a machine, from that machine or from an admin',
       })
     const field = act.type === 'drain' ? 'maintenance' : 'quarantine'

@@ -20,7 +20,9 @@ export function create(host: Host): Parts<typeof ROLLOUT_CALLS> {
   const { tokens, jwtSecret, bootstrapToken } = loadSecrets(process.env)
   const secrets = [...Object.values(tokens), jwtSecret, bootstrapToken].flatMap((secret) => secret ?? [])
   const rollout = new Rollout({
-    ...{ ...host, self: host.identity.nodeId, meta: host.stores.meta },
+    ...host,
+    self: host.identity.nodeId,
+    meta: host.stores.meta,
     secrets: secrets.filter(({ length }) => length >= SECRET_CHARS_MIN),
     surroundings: () => surroundingsOf(host, secrets.length > 0),
   })

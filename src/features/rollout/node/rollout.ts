@@ -189,7 +189,9 @@ export class Rollout {
     })
     return {
       ...around,
-      ...{ self, nowUnixMs: clock.wall(), runningElsewhere },
+      self,
+      nowUnixMs: clock.wall(),
+      runningElsewhere,
       figures: present(all.at(-1), 'the present stage'),
       home: all.map(({ home }) => home).reduce(sum),
       ended: this.endedOf(EVIDENCE_MS),

@@ -79,7 +79,8 @@ export class Anchors {
     const open = row.open?.version === version ? row.open.dueUnixMs : undefined
     const doneUntilUnixMs = open === row.doneUntilUnixMs ? unixMs(open - 1) : row.doneUntilUnixMs
     const question: OwnSync = {
-      ...{ index: node.authority.machine.appliedIndex, name: row.name },
+      index: node.authority.machine.appliedIndex,
+      name: row.name,
       ...(runs && { copy: { version, text, doneUntilUnixMs } }),
     }
     try {

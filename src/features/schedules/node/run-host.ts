@@ -131,7 +131,12 @@ export class RunHost {
       work: workOf({ ...settings, env: { ...settings.env, POPULI_SCHEDULE: name, POPULI_DUE_TIME: due } }),
       // A run waits at the leader, where every machine can get it.
       demand: { ...settings.demand, noWait: true },
-      ...{ name, on, attached: false, fallback: 'local', traceparent: undefined, deadlineUnixMs: undefined },
+      name,
+      on,
+      attached: false,
+      fallback: 'local',
+      traceparent: undefined,
+      deadlineUnixMs: undefined,
       names: { taskId: taskId(id) },
       ...batchFields(settings),
       mayBind,

@@ -184,7 +184,9 @@ export class ScheduleRequests {
       case 'adopt':
         if (present.text.author === this.context.self) return undefined
         return {
-          ...{ type: 'schedule.put', name, replaces: present.number },
+          type: 'schedule.put',
+          name,
+          replaces: present.number,
           signed: this.adopt(name, present, {}, request.seen === present.number),
         }
       case 'rollback': {

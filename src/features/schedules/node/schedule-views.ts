@@ -154,9 +154,19 @@ function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boo
   return {
     run: number,
     state: state ?? (isBound || isLeased(context, run) ? 'running' : 'waiting'),
-    ...{ version, dueUnixMs, times: ended?.times, beganUnixMs, tookMs },
-    ...{ node: place && context.registry.nameOf(place.peer), taskId: place?.taskId, attempts: leases },
-    ...{ exitCode, signal, reason, errorCode, error: why },
+    version,
+    dueUnixMs,
+    times: ended?.times,
+    beganUnixMs,
+    tookMs,
+    node: place && context.registry.nameOf(place.peer),
+    taskId: place?.taskId,
+    attempts: leases,
+    exitCode,
+    signal,
+    reason,
+    errorCode,
+    error: why,
   }
 }
 

@@ -42,7 +42,8 @@ it('brings them, and returns 5 when they still wait', async () => {
   const home: Home = { ...NOTHING, state: 'home', files: 1, bytes: 5, names: ['a.txt'] }
   control.onResults = async () => withHome(home)
   expect(await cli(['files', '81', '--get'], { control })).toEqual({
-    ...{ code: 0, err: '' },
+    code: 0,
+    err: '',
     out: '1 file (5 bytes) came home: a.txt\n',
   })
   const error = { code: 'net.peer_unreachable', message: 'node attic cannot be reached', hint: 'try again' }

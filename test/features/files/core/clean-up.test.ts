@@ -6,7 +6,10 @@ const DISK = { totalBytes: 1000, freeBytes: 500 }
 const NOW = 100
 
 const copy = (id: string, bytes: number, usedUnixMs: number, isTaken = false): KeptCopy => ({
-  ...{ id, bytes, usedUnixMs, isTaken },
+  id,
+  bytes,
+  usedUnixMs,
+  isTaken,
 })
 
 it('deletes nothing while the copies fit into a fifth of the disk', () => {

@@ -23,7 +23,9 @@ afterEach(() => rm(folder, { recursive: true }))
 it('a link is followed, and gives the copy its name', async () => {
   await symlink('data', join(folder, 'link'))
   expect(await findSource(join(folder, 'link'), 'attic')).toEqual({
-    ...{ path: join(folder, 'data'), name: 'link', isFolder: true },
+    path: join(folder, 'data'),
+    name: 'link',
+    isFolder: true,
   })
   await expect(findSource(join(folder, 'nothing'), 'attic')).rejects.toMatchObject({ code: 'files.absent' })
 })

@@ -115,7 +115,11 @@ export class CopyScene {
     this.transports.set(name, transport)
     const rpc = new Rpc(transport, life, silentLogger)
     const parts = {
-      ...{ rpc, transport, scheduler: life, clock: life, nameOf },
+      rpc,
+      transport,
+      scheduler: life,
+      clock: life,
+      nameOf,
       remote: present(this.remotes.get(name), name),
       adminState: (peer: PeerId) => this.adminStates.get(peer) ?? FREE,
       client: this.client(name),
@@ -147,7 +151,10 @@ export class CopyScene {
     this.copies.set(
       name,
       new Copies({
-        ...{ ...parts, paths, peerOf, inTask: async () => undefined },
+        ...parts,
+        paths,
+        peerOf,
+        inTask: async () => undefined,
         noSuchNode: (node) => new CodedError('task.no_such_node', { node }),
         isTooOld: (peer) => this.tooOld.has(nameOf(peer) as Name),
       }),

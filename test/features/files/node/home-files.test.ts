@@ -10,7 +10,10 @@ import { Incarnation, VirtualTime } from '../../../node/support/virtual-time.ts'
 
 const SENT = { files: 3, bytes: 9_700_000_000 }
 const REQUEST = {
-  ...{ argv: ['make'], env: {}, cwd: undefined, timeoutMs: undefined },
+  argv: ['make'],
+  env: {},
+  cwd: undefined,
+  timeoutMs: undefined,
   folder: { path: '/home/anna/dir', also: [], deletes: false },
 }
 
@@ -116,7 +119,8 @@ it('leaves the decision to placement when the node has made room, or does not an
 })
 
 const RECORD = {
-  ...{ taskId: '7', idempotencyKey: 'key' },
+  taskId: '7',
+  idempotencyKey: 'key',
   attempt: { peer: '12D3KooWattic', leaseId: 3 },
 } as unknown as TaskRecord
 

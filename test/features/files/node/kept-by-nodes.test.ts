@@ -38,10 +38,15 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptByNodes {
   const size = { files: 2, bytes: 10 }
   const at = time.wall() - 5000
   return new KeptByNodes({
-    ...{ transport, scheduler: life, clock: life, logger: silentLogger },
+    transport,
+    scheduler: life,
+    clock: life,
+    logger: silentLogger,
     rpc: new Rpc(transport, life, silentLogger),
     remote: {
-      ...{ remoteExecute: true, leaseGating: true, because: [] },
+      remoteExecute: true,
+      leaseGating: true,
+      because: [],
       get lends() {
         return lends
       },

@@ -34,13 +34,11 @@ beforeEach(() => {
     return { files: 2, bytes: 10, deleted: ['old'] }
   }
   files = new WorkerFiles({
-    ...{
-      transport,
-      scheduler: life,
-      logger: silentLogger,
-      makeSpace: async () => false,
-      onEnded: () => undefined,
-    },
+    transport,
+    scheduler: life,
+    logger: silentLogger,
+    makeSpace: async () => false,
+    onEnded: () => undefined,
     rpc: new Rpc(transport, life, silentLogger),
     client: { collect } as FilesClient,
   })

@@ -23,16 +23,27 @@ it('the request of `ollama run`, with its empty fields, is a streamed chat', () 
     options: {},
   }
   expect(sent('/api/generate', request)).toEqual({
-    ...{ path: '/v1/chat/completions', model: 'qwen', messages: [{ role: 'user', content: 'hi' }] },
-    ...{ stream: true, stream_options: { include_usage: true } },
+    path: '/v1/chat/completions',
+    model: 'qwen',
+    messages: [{ role: 'user', content: 'hi' }],
+    stream: true,
+    stream_options: { include_usage: true },
   })
 })
 
 it('options keep their meaning; those that are null, unlimited or for loading are left out', () => {
   const options = { temperature: 0, seed: 0, top_k: null, repeat_penalty: 1.1, stop: ['x'], num_predict: 7 }
   expect(sent('/api/chat', { messages, stream: false, options })).toEqual({
-    ...{ path: '/v1/chat/completions', model: 'qwen', messages, stream: false, temperature: 0, seed: 0 },
-    ...{ repeat_penalty: 1.1, repetition_penalty: 1.1, stop: ['x'], max_tokens: 7 },
+    path: '/v1/chat/completions',
+    model: 'qwen',
+    messages,
+    stream: false,
+    temperature: 0,
+    seed: 0,
+    repeat_penalty: 1.1,
+    repetition_penalty: 1.1,
+    stop: ['x'],
+    max_tokens: 7,
   })
   const idle = { keep_alive: '-1s', tools: [], options: { num_predict: -1, seed: -1, num_ctx: 8192 } }
   expect(sent('/api/chat', { messages, ...idle })).toEqual(sent('/api/chat', { messages }))

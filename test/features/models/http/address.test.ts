@@ -172,8 +172,12 @@ it("lists have each model once, and ollama's has the fields that its clients dem
     models: [
       { name: 'a:latest', model: 'a:latest', size: 5 },
       {
-        ...{ name: 'org/b:latest', model: 'org/b:latest', size: 0, modified_at: expect.any(String) },
-        ...{ digest: expect.stringMatching(/^\w{64}$/), details: expect.objectContaining({ family: '' }) },
+        name: 'org/b:latest',
+        model: 'org/b:latest',
+        size: 0,
+        modified_at: expect.any(String),
+        digest: expect.stringMatching(/^\w{64}$/),
+        details: expect.objectContaining({ family: '' }),
       },
     ],
   })

@@ -33,7 +33,11 @@ beforeEach(async () => {
   server = await PlayedServer.start('a')
   events = []
   const shared = {
-    ...{ clock: time, scheduler: time, logger: silentLogger, self: 'desk', ownerOf: () => 'foreign' },
+    clock: time,
+    scheduler: time,
+    logger: silentLogger,
+    self: 'desk',
+    ownerOf: () => 'foreign',
     events: { record: ({ type }: { type: string }) => type.startsWith('gpu:model') && events.push(type) },
   }
   gpus = new Gpus({

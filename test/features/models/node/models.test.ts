@@ -29,15 +29,13 @@ it.each([
     const time = new VirtualTime()
     const streams = { handle: vi.fn() }
     const context = {
-      ...{
-        streams,
-        clock: time,
-        meta: { get: () => undefined },
-        scheduler: time,
-        gpus: {},
-        rpc: { handle: () => undefined },
-        refreshRecord: () => undefined,
-      },
+      streams,
+      clock: time,
+      meta: { get: () => undefined },
+      scheduler: time,
+      gpus: {},
+      rpc: { handle: () => undefined },
+      refreshRecord: () => undefined,
       rights: { refusalHere: () => (mayLend ? undefined : new CodedError('role.not_allowed')) },
     }
     const models = new Models(context as unknown as ModelsContext, {

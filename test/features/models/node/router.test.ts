@@ -15,7 +15,10 @@ it.each([
     })
     const candidate = { key: 'desk', node: { self: true }, offer: { name: 'big' } }
     const catalogue = {
-      ...{ peers: { update: nothing }, scan: nothing, began: nothing, ended: nothing },
+      peers: { update: nothing },
+      scan: nothing,
+      began: nothing,
+      ended: nothing,
       rank: () => [{ candidate, objections: [] }],
     }
     const scheduler = { now: () => 0, after: (_: number, then: () => void) => setImmediate(then) }

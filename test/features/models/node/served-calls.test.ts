@@ -7,7 +7,9 @@ import { ServedCalls } from '../../../../src/features/models/node/served-calls.t
 
 it('a stream that is kept for the next request does not keep the last body in memory', async () => {
   const context = {
-    ...{ scheduler: { every: () => () => undefined }, transport: {}, adminState: () => ({}) },
+    scheduler: { every: () => () => undefined },
+    transport: {},
+    adminState: () => ({}),
     config: { remote: { remoteExecute: true } },
   }
   let received: WeakRef<Buffer> | undefined

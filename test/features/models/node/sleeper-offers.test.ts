@@ -17,8 +17,12 @@ it('the models of a wakeable machine are fetched before any request, and are kno
   const disk = new Map<string, Uint8Array>()
   const request = vi.fn(async () => ({ offers: [BUSY] }))
   const context = {
-    ...{ rpc: { request }, scheduler: { now: () => 0 }, logger: silentLogger },
-    ...{ nodes: () => [ATTIC, DESK], versionAt: () => 1, isWakeable: (peer: string) => peer === DESK.peer },
+    rpc: { request },
+    scheduler: { now: () => 0 },
+    logger: silentLogger,
+    nodes: () => [ATTIC, DESK],
+    versionAt: () => 1,
+    isWakeable: (peer: string) => peer === DESK.peer,
     meta: {
       get: (key: string) => disk.get(key),
       put: async (key: string, value: Uint8Array) => void disk.set(key, value),

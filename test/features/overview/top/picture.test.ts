@@ -10,7 +10,9 @@ import { machine, meshTask, OVERVIEW } from '../../../node/control/fake-overview
 
 const WHAT: Shown = { view: OVERVIEW, heardAt: 0, now: 0 }
 const display = (columns: number, more: Partial<Display> = {}): Display => ({
-  ...{ columns, isUnicode: true, paint: (_, text) => text },
+  columns,
+  isUnicode: true,
+  paint: (_, text) => text,
   ...more,
 })
 const of = (view: Partial<OverviewView>): Shown => ({ ...WHAT, view: { ...OVERVIEW, ...view } })

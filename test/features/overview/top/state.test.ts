@@ -45,7 +45,8 @@ test('c asks, y stops, and every other key does not', () => {
   expect(pressed(['end', 'c', 'enter']).state.notice).toBe('nothing was stopped')
   const gone = { ...OVERVIEW, tasks: [] }
   expect(pressed(['y'], gone, pressed(['end', 'c']).state)).toMatchObject({
-    ...{ actions: [], state: { notice: 'the task has ended already' } },
+    actions: [],
+    state: { notice: 'the task has ended already' },
   })
 })
 
@@ -68,7 +69,8 @@ test('d drains a machine and takes that back, and never a task', () => {
 
 test('l and Enter open the tasks of this machine and of others', () => {
   expect(pressed(['end', 'l'])).toMatchObject({
-    ...{ state: { pane: 'output' }, actions: [{ type: 'output', taskId: '84' }] },
+    state: { pane: 'output' },
+    actions: [{ type: 'output', taskId: '84' }],
   })
   expect(pressed(['end', 'up', 'enter', 'l']).actions).toEqual([
     { type: 'details', taskId: '83' },

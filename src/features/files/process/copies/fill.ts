@@ -87,8 +87,11 @@ export async function fillCopy(filling: Filling, running: Running): Promise<Fill
     if (!isPartial) rmSync(stateFile('changes'), { force: true })
     removeBytecode(folder, changes, record)
     const { bytes } = await applyChanges(transfer, changes, {
-      ...{ folder, placed, record: isPartial ? undefined : workspace.record },
-      ...{ moveAway: copy.moveAway, mtimeOf: mtimesFor(workspace, changes) },
+      folder,
+      placed,
+      record: isPartial ? undefined : workspace.record,
+      moveAway: copy.moveAway,
+      mtimeOf: mtimesFor(workspace, changes),
       ...(searches && { preload: filling.preload }),
     })
     moved = { files: changes.files.length, bytes }

@@ -67,7 +67,11 @@ export class WorkerCopies {
       const left = resumes && this.held.find(resumes.execution)
       const filled = await fillCopy(
         {
-          ...{ workspace, record, from, isMember, revision: left?.about?.basis },
+          workspace,
+          record,
+          from,
+          isMember,
+          revision: left?.about?.basis,
           fetch: (wanted) => this.returnWanted(id, workspace, wanted),
           preload: (files) =>
             this.local.preload(workspace, this.workspaces.ofSameOwner(workspace), files, running),

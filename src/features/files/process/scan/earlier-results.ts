@@ -76,7 +76,9 @@ export class EarlierResults {
     const optional = Array.from(
       Map.groupBy(others, ({ root }) => root),
       ([path, group]): LeftOut => ({
-        ...{ path, because: 'ignored', by: group[0]?.by },
+        path,
+        because: 'ignored',
+        by: group[0]?.by,
         bytes: group.reduce((sum, { size }) => sum + size, 0),
         madeOn: [...new Set(group.map(({ node }) => node))].filter(Boolean),
       }),

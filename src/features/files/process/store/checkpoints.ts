@@ -44,7 +44,9 @@ export function completeTree({ folder, entries: all, deleted, below, nowMs, open
   const files = entries.filter((entry) => entry.kind === 'file')
   const { complete, writing } = judgeCheckpoints(
     files.map(({ path, mtimeMs }) => ({
-      ...{ path, idleMs: nowMs - mtimeMs, open: open.get(`${root}/${path}`) },
+      path,
+      idleMs: nowMs - mtimeMs,
+      open: open.get(`${root}/${path}`),
       ageMs: nowMs - (statIfExists(`${root}/${path}`)?.birthtimeMs || nowMs),
     })),
   )
@@ -57,8 +59,11 @@ export function completeTree({ folder, entries: all, deleted, below, nowMs, open
     .filter((entry) => entry.kind !== 'folder' && !isServed(entry))
     .map(({ path }) => path)
   return new ServedTree({
-    ...{ folder: root, within: folder, entries: selected(entries, isServed) },
-    ...{ deleted: deleted.filter(isInside).map(inside), about: { withheld, writing } },
+    folder: root,
+    within: folder,
+    entries: selected(entries, isServed),
+    deleted: deleted.filter(isInside).map(inside),
+    about: { withheld, writing },
   })
 }
 

@@ -133,14 +133,12 @@ export class Snapshots {
     const isStored = isSame && stored?.snapshot.live.length === 0
     const live = isStored ? [] : await this.storeContent(request, entries, stored)
     const snapshot: Snapshot['snapshot'] = {
-      ...{
-        order,
-        live,
-        edited: [...edited.values()],
-        after: [],
-        pinned: [],
-        also: [...also, ...alsoIfThere],
-      },
+      order,
+      live,
+      edited: [...edited.values()],
+      after: [],
+      pinned: [],
+      also: [...also, ...alsoIfThere],
       open: [...open, [task, order]],
       ...(entries.some(({ path }) => BUILD_FILE.test(path)) && {
         backdated: [...placed].flatMap(([path, { local, origin }]): [string, number][] =>
@@ -284,7 +282,8 @@ function summarize(
       decomposed.map(({ path }) => path),
   })
   return {
-    ...{ ...sizeOf(entries.filter((entry) => !isOptional(entry))), leftOut: [] },
+    ...sizeOf(entries.filter((entry) => !isOptional(entry))),
+    leftOut: [],
     ...(about?.git && { git: about.git }),
     ...(snapshot?.after.length && { after: snapshot.after as [number, number][] }),
     ...(warnings.length > 0 && { warnings }),

@@ -111,7 +111,10 @@ class TaskFolder {
       return found
     }
     return new ServedTree({
-      ...{ folder, entries, locate, hash: this.hashOf(revision) },
+      folder,
+      entries,
+      locate,
+      hash: this.hashOf(revision),
       manifest: entries === this.tree.entries ? manifest : undefined,
       deleted: paths?.filter((path) => this.layers.at(path, revision) === undefined) ?? [],
       about: { ...about, ...(paths && { isPartial: true }), ...(isForKeeper && { submitted: snapshot }) },

@@ -95,13 +95,21 @@ export const submittedSchema = z.object({
 
 /** Says whose results a tree has, and which versions of their paths the command has seen. */
 export const resultSchema = z.object({
-  ...{ id, task: id, submission: id, order: number, node: id, deletes: z.boolean() },
+  id,
+  task: id,
+  submission: id,
+  order: number,
+  node: id,
+  deletes: z.boolean(),
   /** `isLayer`: later tasks see it. `isInterim`: later results of the task replace it. `mayOverlap`: the task has delivered before. */
-  ...{ isLayer: z.boolean(), isInterim: z.boolean(), mayOverlap: z.boolean() },
+  isLayer: z.boolean(),
+  isInterim: z.boolean(),
+  mayOverlap: z.boolean(),
   /** See `../placing/pool-copies.ts`. */
   poolCopy: z.string().optional(),
   /** A manifest, and the SHA-256 of its files where stamps are not enough. */
-  ...{ seen: bytesSchema, hashes: z.array(z.tuple([path, hash])) },
+  seen: bytesSchema,
+  hashes: z.array(z.tuple([path, hash])),
 })
 
 export const gitStateSchema = z.object({

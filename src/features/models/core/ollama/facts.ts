@@ -41,8 +41,12 @@ export function factsOf(entry: unknown, props: unknown): ModelFacts {
 
 /** Typed clients refuse a model that lacks one of these fields. */
 export const UNKNOWN_DETAILS = {
-  ...{ parent_model: '', format: '', family: '', families: [] },
-  ...{ parameter_size: '', quantization_level: '' },
+  parent_model: '',
+  format: '',
+  family: '',
+  families: [],
+  parameter_size: '',
+  quantization_level: '',
 } as const
 
 /**
@@ -50,7 +54,9 @@ export const UNKNOWN_DETAILS = {
  * server denies them, and a server that lacks them answers with an error.
  */
 export const showAnswer = (name: string, facts: ModelFacts): object => ({
-  ...{ modelfile: '', template: '', details: UNKNOWN_DETAILS },
+  modelfile: '',
+  template: '',
+  details: UNKNOWN_DETAILS,
   // Continue shortens its prompts to this length.
   parameters: facts.contextTokens === undefined ? '' : `num_ctx ${facts.contextTokens}`,
   model_info: {

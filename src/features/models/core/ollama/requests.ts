@@ -34,9 +34,19 @@ const [text, number, flag] = [z.string().nullish(), z.number().nullish(), z.bool
 
 /** ollama ignores unknown options too. Those for loading, such as `num_ctx`, are fixed by the server's command line. */
 const optionsSchema = z.object({
-  ...{ seed: number, temperature: number, top_k: number, top_p: number, min_p: number, typical_p: number },
-  ...{ repeat_last_n: number, repeat_penalty: number, presence_penalty: number, frequency_penalty: number },
-  ...{ num_predict: number, num_keep: number, stop: z.array(z.string()).nullish() },
+  seed: number,
+  temperature: number,
+  top_k: number,
+  top_p: number,
+  min_p: number,
+  typical_p: number,
+  repeat_last_n: number,
+  repeat_penalty: number,
+  presence_penalty: number,
+  frequency_penalty: number,
+  num_predict: number,
+  num_keep: number,
+  stop: z.array(z.string()).nullish(),
 })
 
 const common = z.object({
@@ -46,7 +56,9 @@ const common = z.object({
     .union([z.boolean(), z.enum(['low', 'medium', 'high', 'max'])], 'expected a boolean or a level')
     .nullish(),
   options: optionsSchema.nullish(),
-  ...{ logprobs: flag, top_logprobs: number, _debug_render_only: flag },
+  logprobs: flag,
+  top_logprobs: number,
+  _debug_render_only: flag,
 })
 type Common = z.output<typeof common>
 
@@ -58,9 +70,16 @@ const chatSchema = common.extend({
   tools: z.array(toolSchema).nullish(),
 })
 const generateSchema = common.extend({
-  ...{ prompt: text, suffix: text, system: text, template: text, raw: flag },
-  ...{ images: messageSchema.shape.images, context: z.array(z.number()).nullish() },
-  ...{ width: number, height: number, steps: number },
+  prompt: text,
+  suffix: text,
+  system: text,
+  template: text,
+  raw: flag,
+  images: messageSchema.shape.images,
+  context: z.array(z.number()).nullish(),
+  width: number,
+  height: number,
+  steps: number,
 })
 const embedSchema = z.object({
   input: z.union([z.string(), z.array(z.string())], 'expected a text or a list of texts').nullish(),
@@ -129,7 +148,8 @@ function chat(
   return {
     call: { path: '/v1/chat/completions', body },
     answer: new TextAnswer({ model: target.model, field, isStream, prefill }),
-    ...{ isStream, hasTools: body.tools !== undefined },
+    isStream,
+    hasTools: body.tools !== undefined,
   }
 }
 
@@ -208,7 +228,9 @@ function sampling(request: Common, target: Target): { readonly max_tokens: numbe
   })
   const stream = request.stream !== false
   const fields = {
-    ...{ model: target.name, stream, stream_options: stream ? { include_usage: true } : undefined },
+    model: target.name,
+    stream,
+    stream_options: stream ? { include_usage: true } : undefined,
     ...same,
     // This is the name in vLLM.
     repetition_penalty: same.repeat_penalty,

@@ -14,11 +14,16 @@ const callPiece = z.object({
   function: z.object({ name: text, arguments: text }).nullish(),
 })
 const delta = z.object({
-  ...{ content: text, reasoning_content: text, reasoning: text },
+  content: text,
+  reasoning_content: text,
+  reasoning: text,
   tool_calls: z.array(callPiece).nullish(),
 })
 const choice = z.object({
-  ...{ delta: delta.nullish(), message: delta.nullish(), text, finish_reason: text },
+  delta: delta.nullish(),
+  message: delta.nullish(),
+  text,
+  finish_reason: text,
   logprobs: z.object({ content: z.array(z.unknown()).nullish() }).nullish(),
 })
 const partSchema = z.object({
@@ -26,7 +31,10 @@ const partSchema = z.object({
   usage: z.object({ prompt_tokens: count, completion_tokens: count }).nullish(),
   timings: z.object({ prompt_ms: amount, predicted_ms: amount }).nullish(),
   // These are the fields of `/infill`.
-  ...{ content: text, stop_type: text, tokens_evaluated: count, tokens_predicted: count },
+  content: text,
+  stop_type: text,
+  tokens_evaluated: count,
+  tokens_predicted: count,
 })
 type Part = z.output<typeof partSchema>
 

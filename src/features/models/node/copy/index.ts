@@ -26,7 +26,10 @@ export function createCopies(
   const { registry, node, config, control } = host
   const scheduler = new EndingScheduler(host.scheduler)
   const context: CopyContext = {
-    ...{ ...shared, ...own, scheduler, remote: config.remote },
+    ...shared,
+    ...own,
+    scheduler,
+    remote: config.remote,
     files: () => present(host.use(filesFeature), 'the feature files').transfers,
     isTooOld: (peer) => node.features.lacks(peer, 'model_copies'),
     names: () => registry.names(),

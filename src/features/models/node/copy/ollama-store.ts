@@ -127,8 +127,11 @@ class Store {
       ['sudo', 'setfacl', '-R', '-m', `u:${user}:rX`, `${this.folder}/`],
     ]
     throw new CodedError('models.store_forbidden', {
-      ...{ node: this.node, user, command: commands.map(commandLine).join(' && ') },
-      ...{ action: closed.length === 0 ? 'read' : 'enter', path: closed[0] ?? path },
+      node: this.node,
+      user,
+      command: commands.map(commandLine).join(' && '),
+      action: closed.length === 0 ? 'read' : 'enter',
+      path: closed[0] ?? path,
     })
   }
 }

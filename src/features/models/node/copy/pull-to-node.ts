@@ -59,8 +59,10 @@ function linesOf(notice: CopyModelNotice): readonly object[] {
   switch (notice.type) {
     case 'progress':
       return notice.blobs.map(({ digest, bytes, bytesTotal }) => ({
-        ...{ status: `pulling ${digest.slice('sha256:'.length).slice(0, 12)}`, digest },
-        ...{ total: bytesTotal, completed: bytes },
+        status: `pulling ${digest.slice('sha256:'.length).slice(0, 12)}`,
+        digest,
+        total: bytesTotal,
+        completed: bytes,
       }))
     case 'waiting':
       return [{ status: `waiting for ${notice.node}` }]

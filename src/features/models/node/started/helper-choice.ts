@@ -137,7 +137,11 @@ function requestFor(model: string, helpers: HelperProgram, { nodeId }: Candidate
   return {
     name: `helper ${model}`.slice(0, LIMITS.taskNameCharsMax),
     // The path of that machine's home folder is not known here, but its commands start in it.
-    ...{ argv: commandWith(withHome(command, '.'), port), on: nodeId, demand },
-    ...{ cwd: undefined, env: {}, timeoutMs: undefined },
+    argv: commandWith(withHome(command, '.'), port),
+    on: nodeId,
+    demand,
+    cwd: undefined,
+    env: {},
+    timeoutMs: undefined,
   }
 }

@@ -55,8 +55,11 @@ export class MemoryTurns {
   private nextToStop(mib: number): Run | undefined {
     const { totalMib, freeMib } = this.memory()
     const running = [...this.holders].map(({ run, mib }) => ({
-      ...{ run, mib, usedAt: run.usedAt },
-      ...{ isLeaving: run.isLeaving, isBusy: run.requests.size > 0 },
+      run,
+      mib,
+      usedAt: run.usedAt,
+      isLeaving: run.isLeaving,
+      isBusy: run.requests.size > 0,
     }))
     return serverToStop(mib, running, { budgetMib: this.budgetMib ?? totalMib * SHARE_OF_MACHINE, freeMib })
       ?.run

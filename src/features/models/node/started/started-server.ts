@@ -204,10 +204,12 @@ export class StartedServer extends OwnServer {
       run.task = new RunTask(run, {
         name: `model ${this.id}`.slice(0, LIMITS.taskNameCharsMax),
         argv: commandWith(this.command, port, addressesOf(helpers)),
-        ...{ on: this.context.self, demand: { resources: this.task.needs } },
+        on: this.context.self,
+        demand: { resources: this.task.needs },
         // llama-server would put the path of its file into the answers, which is no name that a client can ask for.
         env: { LLAMA_ARG_ALIAS: this.id, ...(helpers.length > 0 && SERVER_ENV) },
-        ...{ cwd: undefined, timeoutMs: undefined },
+        cwd: undefined,
+        timeoutMs: undefined,
       })
       await run.task.untilReady(() => server.isReady(), port)
       const unused = await firstUnused(helpers)

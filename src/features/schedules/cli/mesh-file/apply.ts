@@ -156,7 +156,11 @@ function textsOf(settings: SchedulePlanView['settings'] | undefined, changed: re
   ])
   return {
     command: commandLine(argv),
-    ...{ cron, zone, late: duration(lateMs), on, cwd },
+    cron,
+    zone,
+    late: duration(lateMs),
+    on,
+    cwd,
     ...Object.fromEntries(demands),
     'work-type': demand.workType,
     env: names.join(', ') || undefined,

@@ -23,13 +23,11 @@ async function sourceFor(model: string, machines: Readonly<Record<string, Machin
     throw new CodedError('node.stopping')
   }
   const context = {
-    ...{
-      rpc: { request },
-      nameOf: String,
-      peerOf: String,
-      names: () => Object.keys(all),
-      versionAt: () => 1,
-    },
+    rpc: { request },
+    nameOf: String,
+    peerOf: String,
+    names: () => Object.keys(all),
+    versionAt: () => 1,
     transport: { self: 'laptop', canReach: () => true },
     remote: { remoteExecute: true, leaseGating: true },
     adminState: (peer: string) => ({ isQuarantined: all[peer]?.isQuarantined }),

@@ -45,7 +45,11 @@ it('an offer lets one node read one model, and keeps the source awake until the 
   const client = { serve: vi.fn(async () => ({ id: 'tree' })), stopServing: vi.fn(async () => undefined) }
   let isAwake = false
   const context = {
-    ...{ scheduler: time, clock: time, nameOf: String, adminState: () => ({}), readConfig: () => ({}) },
+    scheduler: time,
+    clock: time,
+    nameOf: String,
+    adminState: () => ({}),
+    readConfig: () => ({}),
     rpc: { handle: ({ name }: { name: string }, handler: never) => handlers.set(name, handler) },
     transport: { self: DESK, want: () => undefined },
     remote: { remoteExecute: true, leaseGating: true },
