@@ -3,7 +3,7 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Browser } from 'playwright-core'
 import type { PageLinkView } from '../../src/features/dashboard/spec.ts'
-import { controlClient } from '../control-client.ts'
+import { controlClient } from '../testbeds/control-client.ts'
 import type { Bench, Report } from './bench.ts'
 import { BreakableLink } from './breakable-link.ts'
 import { startChromium } from './chromium.ts'

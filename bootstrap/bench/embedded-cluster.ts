@@ -1,6 +1,6 @@
 /** Our side of `bench tasks` and `bench cancel`: each node runs in a program of the bench that embeds it. */
 import { assert, present } from '../../src/base/index.ts'
-import type { DemoNode } from '../demo/demo-node.ts'
+import type { DemoNode } from '../testbeds/demo-node.ts'
 import { PopuliCluster } from './populi-cluster.ts'
 import { childrenOf } from './process-usage.ts'
 import { EmbeddedNode, type NodeGiver } from './task-process.ts'

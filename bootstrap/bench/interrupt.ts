@@ -2,7 +2,7 @@
 
 import { setTimeout } from 'node:timers/promises'
 import type { TaskDetailView } from '../../src/node/control/index.ts'
-import { type ControlClient, controlClient } from '../control-client.ts'
+import { type ControlClient, controlClient } from '../testbeds/control-client.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { packagedMesh } from './packaged-cluster.ts'

@@ -2,8 +2,14 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { formMesh } from '../demo/scenario.ts'
-import { isInstalled, modelIn, ollamaSays, type ServerProcess, startOllama } from '../models/real-servers.ts'
+import { formMesh } from '../testbeds/form-mesh.ts'
+import {
+  isInstalled,
+  modelIn,
+  ollamaSays,
+  type ServerProcess,
+  startOllama,
+} from '../testbeds/models/real-servers.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { RsyncEnds } from './file-ends.ts'
@@ -23,7 +29,7 @@ interface Contestant {
 export async function reportModelCopy(bench: Bench): Promise<Report> {
   const { options, folder, say, started } = bench
   if (!isInstalled('ollama'))
-    throw new BenchFailure('ollama is not installed; run bootstrap/models/install.sh')
+    throw new BenchFailure('ollama is not installed; run bootstrap/testbeds/models/install.sh')
   const version = options.peer === undefined ? undefined : rsyncVersion()
   const [from, to] = [join(folder, 'from'), join(folder, 'to')]
   const bytes = Math.round((MODEL_BYTES * options.percent) / 100)

@@ -11,17 +11,23 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { controlClient } from '../control-client.ts'
-import { formMesh } from '../demo/scenario.ts'
-import { isInstalled, llamaServer, modelIn, ServerProcess, toolPath } from '../models/real-servers.ts'
-import { canSplit } from '../models/split.ts'
+import { controlClient } from '../testbeds/control-client.ts'
+import { formMesh } from '../testbeds/form-mesh.ts'
+import {
+  isInstalled,
+  llamaServer,
+  modelIn,
+  ServerProcess,
+  toolPath,
+} from '../testbeds/models/real-servers.ts'
+import { canSplit } from '../testbeds/models/split.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { buildProgram, PackagedNode } from './packaged-cluster.ts'
 import { measureSplit, SPLIT_TABLE } from './split-model.ts'
 import { median, rounded } from './stats.ts'
 
-const INSTALLER = fileURLToPath(new URL('../models/install.sh', import.meta.url))
+const INSTALLER = fileURLToPath(new URL('../testbeds/models/install.sh', import.meta.url))
 const PACED = fileURLToPath(new URL('paced-model-main.ts', import.meta.url))
 /** LiteLLM needs a key. All ways get it, so that their requests are equal. */
 const KEY = `sk-${randomBytes(32).toString('hex')}`

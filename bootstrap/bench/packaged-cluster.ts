@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { DemoNode } from '../demo/demo-node.ts'
-import { formMesh } from '../demo/scenario.ts'
+import { DemoNode } from '../testbeds/demo-node.ts'
+import { formMesh } from '../testbeds/form-mesh.ts'
 import type { Bench } from './bench.ts'
 import { PopuliCluster } from './populi-cluster.ts'
 

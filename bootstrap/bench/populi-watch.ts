@@ -1,7 +1,7 @@
 /** Our side of `bench detect`: real nodes, whose events are read as `populi events --follow` does. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { controlClient } from '../control-client.ts'
+import { controlClient } from '../testbeds/control-client.ts'
 import type { WatchGroup } from './detect.ts'
 import { PopuliCluster } from './populi-cluster.ts'
 

@@ -2,7 +2,7 @@
  * `bench scrape`: how long a node takes to give its results to Prometheus, its own and those of another node. Scrapes
  * follow one another without a pause over one connection, so the results are those of code that the runtime has compiled.
  */
-import { formMesh } from '../demo/scenario.ts'
+import { formMesh } from '../testbeds/form-mesh.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { buildProgram, PackagedNode } from './packaged-cluster.ts'

@@ -3,9 +3,9 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { present } from '../../src/base/index.ts'
 import { VERSION } from '../../src/node/index.ts'
-import { DemoNode } from '../demo/demo-node.ts'
-import { unpackProgram } from '../released/released-program.ts'
-import { RELEASES } from '../released/releases.ts'
+import { DemoNode } from '../testbeds/demo-node.ts'
+import { unpackProgram } from '../testbeds/released/released-program.ts'
+import { RELEASES } from '../testbeds/released/releases.ts'
 
 export interface Sources {
   readonly name: string

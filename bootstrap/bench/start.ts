@@ -3,7 +3,7 @@
  * release, started from its sources, while ours is the built program.
  */
 import { setTimeout as rest } from 'node:timers/promises'
-import type { DemoNode } from '../demo/demo-node.ts'
+import type { DemoNode } from '../testbeds/demo-node.ts'
 import type { Bench, Report } from './bench.ts'
 import { buildProgram, PackagedNode } from './packaged-cluster.ts'
 import { cpuMsOf, rssMiBOf } from './process-usage.ts'

@@ -6,9 +6,10 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { DemoNode } from './demo-node.ts'
+import { DemoNode } from '../testbeds/demo-node.ts'
+import { formMesh } from '../testbeds/form-mesh.ts'
 import { outlastNight } from './night.ts'
-import { formMesh, loseWorker, workRemotely } from './scenario.ts'
+import { loseWorker, workRemotely } from './scenario.ts'
 import { loseTrainer } from './training.ts'
 
 const { values: options } = parseArgs({

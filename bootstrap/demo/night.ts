@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { z } from 'zod'
-import { CliFailure, DEMO_LEASE_TTL_MS, type DemoNode } from './demo-node.ts'
-import type { Say } from './scenario.ts'
+import { CliFailure, DEMO_LEASE_TTL_MS, type DemoNode } from '../testbeds/demo-node.ts'
+import type { Say } from '../testbeds/form-mesh.ts'
 
 const NIGHT_SECONDS = DEMO_LEASE_TTL_MS / 1000 + 3
 const WORK = `sleep ${NIGHT_SECONDS}; echo trained; touch "$0"`

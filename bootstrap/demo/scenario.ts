@@ -2,8 +2,10 @@
  * The scenario of the demo: three nodes on this machine form a mesh, and two of them work for the third. One is killed
  * in the middle of a task, and the task still ends exactly once.
  */
+
 import { z } from 'zod'
-import { CliFailure, type DemoNode, type DemoRunEvent, outputOf, type Status } from './demo-node.ts'
+import { type DemoNode, type DemoRunEvent, outputOf } from '../testbeds/demo-node.ts'
+import { type Say } from '../testbeds/form-mesh.ts'
 
 export interface DemoTask {
   readonly id: string
@@ -22,11 +24,6 @@ export interface DemoFallback {
   readonly starts: number
   readonly finalResults: number
 }
-
-export type Say = (line: string) => void
-
-const POLL_MS = 200
-const READY_WITHIN_MS = 120_000
 
 const invite = z.looseObject({ invite: z.string() })
 const taskDetail = z.looseObject({
@@ -48,56 +45,6 @@ const COLLATZ = `let b=0,s=0;for(let i=1;i<300000;i++){let n=i,l=0;while(n!==1){
 const COLLATZ_ANSWER = '230631'
 /** Prints its process id, works for five seconds in steps, and ends with an answer. */
 const LONG = `console.log('pid '+process.pid);let s=0;const t=setInterval(()=>{s++;console.log('step '+s);if(s===10){clearInterval(t);console.log('answer 42')}},500)`
-
-export async function enrol(member: DemoNode, node: DemoNode): Promise<void> {
-  const made = await member.json(invite, ['invite'])
-  // The invite is passed on standard input, because it is a secret, and other users of a machine can see arguments.
-  await node.cli(['join', '-', '--node-id', node.name], made.invite)
-}
-
-/**
- * Enrols `others` with real invites, starts all nodes, and waits until they know each other and enough of them vote.
- *
- * @param signal stops the function before the next step when it aborts.
- * @param voting how many of them vote in the end. By default, the largest odd number.
- */
-export async function formMesh(
-  founder: DemoNode,
-  others: readonly DemoNode[],
-  say: Say,
-  signal?: AbortSignal,
-  voting: number = others.length + 1 - (others.length % 2),
-): Promise<string> {
-  await founder.cli(['init', '--node-id', founder.name])
-  await founder.up()
-  say(`${founder.name} founded a mesh and is up`)
-  for (const node of others) {
-    await enrol(founder, node)
-    signal?.throwIfAborted()
-    await node.up()
-    say(`${node.name} joined with an invite of its own and is up`)
-  }
-  const size = others.length + 1
-  const isFormed = ({ authority, members }: Status): boolean =>
-    Boolean(authority.leader) && authority.voters.length === voting && members.alive === size
-  const until = Date.now() + READY_WITHIN_MS
-  for (;;) {
-    signal?.throwIfAborted()
-    const status = await founder.status()
-    const { leader, voters } = status.authority
-    if (
-      leader &&
-      isFormed(status) &&
-      (await Promise.all(others.map((node) => node.status()))).every(isFormed)
-    ) {
-      say(`${leader} leads the lease authority; ${voters.length} nodes vote`)
-      return leader
-    }
-    if (Date.now() > until)
-      throw new CliFailure(`only ${voters.length} nodes vote after ${READY_WITHIN_MS} ms`)
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS))
-  }
-}
 
 /** Runs one computation on `worker` and checks what it printed. */
 async function compute(from: DemoNode, worker: DemoNode, code: string, answer: string): Promise<DemoTask> {

@@ -5,8 +5,8 @@ import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout } from 'node:timers/promises'
 import { z } from 'zod'
-import { CliFailure, type DemoNode } from './demo-node.ts'
-import type { Say } from './scenario.ts'
+import { CliFailure, type DemoNode } from '../testbeds/demo-node.ts'
+import type { Say } from '../testbeds/form-mesh.ts'
 
 /** Each epoch begins with the newest checkpoint. The second one never ends on the first machine. */
 const TRAIN = `

@@ -1,7 +1,7 @@
 /** The options of a drill that plays a table of steps and faults. */
 
 import { parseArgs } from 'node:util'
-import type { EngineName } from '../containers/engine-lab.ts'
+import type { EngineName } from '../testbeds/containers/engine-lab.ts'
 import { DrillFailure } from './drill-failure.ts'
 import { USAGE } from './usage.ts'
 

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import type { LeaseView, TaskDetailView } from '../../src/node/control/index.ts'
-import { IMAGE } from '../containers/engine-lab.ts'
+import { IMAGE } from '../testbeds/containers/engine-lab.ts'
 import { outputAt, taskAt, whatIsLeft } from './after-task.ts'
 import type { Roles, Stage } from './drill-mesh.ts'
 import type { Fault } from './faults.ts'

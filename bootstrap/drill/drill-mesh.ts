@@ -2,8 +2,8 @@
 
 import { present } from '../../src/base/index.ts'
 import type { StatusView } from '../../src/node/control/index.ts'
-import type { EngineLab, EngineName } from '../containers/engine-lab.ts'
-import { formMesh } from '../demo/scenario.ts'
+import type { EngineLab, EngineName } from '../testbeds/containers/engine-lab.ts'
+import { formMesh } from '../testbeds/form-mesh.ts'
 import { DrillNode, homeOf } from './drill-node.ts'
 import { Machine } from './isolation.ts'
 import { until } from './waiting.ts'

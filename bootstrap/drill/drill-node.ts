@@ -4,8 +4,8 @@
 
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type ControlClient, controlClient } from '../control-client.ts'
-import { DemoNode } from '../demo/demo-node.ts'
+import { type ControlClient, controlClient } from '../testbeds/control-client.ts'
+import { DemoNode } from '../testbeds/demo-node.ts'
 import { Holds } from './holds.ts'
 import type { Machine } from './isolation.ts'
 

@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { EngineLab, type EngineName } from '../containers/engine-lab.ts'
+import { EngineLab, type EngineName } from '../testbeds/containers/engine-lab.ts'
 import { drillAbsence } from './absence/run-absence.ts'
 import { type Cell, runCell } from './cell.ts'
 import type { CellOptions } from './cell-options.ts'

@@ -1,4 +1,4 @@
-import { ENGINES, labBlocker } from '../containers/engine-lab.ts'
+import { ENGINES, labBlocker } from '../testbeds/containers/engine-lab.ts'
 import { type CellOptions, readCells } from './cell-options.ts'
 import { DrillFailure } from './drill-failure.ts'
 import { ENGINE_FAULTS, FAULTS, type Fault } from './faults.ts'

@@ -44,5 +44,5 @@ overlay: the WireGuard network between a household and a rented machine comes la
 
 trip: a laptop and a desktop go through the tutorial, reboots, Tailscale and a café, and a container joins through a proxy
 
-  --tailscale   with the real tailscaled of bootstrap/tailscale/install.sh, instead of plain interfaces
+  --tailscale   with the real tailscaled of bootstrap/testbeds/tailscale/install.sh, instead of plain interfaces
 `

@@ -12,9 +12,9 @@ test('what the first line of the program asks of Node, scripts and demo ask, too
   expect(flags).toMatch(/^(--[a-z-]+(=\d+)? )+--$/)
   expect(textOf('package.json')).toContain(`${variables} node ${flags} src/cli/main.ts`)
   const list = flags.replaceAll(/\S+/g, "'$&'").replaceAll(' ', ', ')
-  expect(textOf('bootstrap/demo/demo-node.ts')).toContain(`const NODE_FLAGS = [${list}]`)
+  expect(textOf('bootstrap/testbeds/demo-node.ts')).toContain(`const NODE_FLAGS = [${list}]`)
   const pairs = variables.replaceAll(/(\w+)=(\d+)/g, "$1: '$2'").replaceAll("' ", "', ")
-  expect(textOf('bootstrap/demo/demo-node.ts')).toContain(`const MEMORY = { ${pairs} }`)
+  expect(textOf('bootstrap/testbeds/demo-node.ts')).toContain(`const MEMORY = { ${pairs} }`)
 })
 
 test('what it asks of the memory is for the node alone; a command keeps what its user has set', () => {

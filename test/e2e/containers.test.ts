@@ -13,9 +13,9 @@ import {
   LAB_UID,
   labBlocker,
   REGISTRY,
-} from '../../bootstrap/containers/engine-lab.ts'
-import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { formMesh } from '../../bootstrap/demo/scenario.ts'
+} from '../../bootstrap/testbeds/containers/engine-lab.ts'
+import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { AmdTree, deviceOf } from '../gpu/amd-tree.ts'
 import { compiler, DEVICES, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { NIGHTLY } from '../nightly.ts'

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { MiB } from '../../src/base/index.ts'
 import { TestMesh } from './support/mesh.ts'
 

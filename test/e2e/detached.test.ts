@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { CLI, type DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { CLI, type DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { PATIENT, processesOf } from './support/conditions.ts'
 import { TestMesh, taskShape } from './support/mesh.ts'
 

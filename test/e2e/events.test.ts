@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { CLI, type DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { CLI, type DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { VERSION } from '../../src/node/version.ts'
 import { TestMesh } from './support/mesh.ts'
 

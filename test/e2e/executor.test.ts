@@ -15,9 +15,9 @@ import {
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { CLI, DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { PYTHON, pathWithProgram } from '../../bootstrap/python/environment.ts'
+import { CLI, DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { NIGHTLY, nightlyIf } from '../nightly.ts'
 import { untilConnected } from './support/conditions.ts'
 

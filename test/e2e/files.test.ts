@@ -2,7 +2,7 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { untilIdle } from './support/conditions.ts'
 import { TestMesh } from './support/mesh.ts'
 

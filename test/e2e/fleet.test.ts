@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { type ControlClient, controlClient } from '../../bootstrap/control-client.ts'
+import { type ControlClient, controlClient } from '../../bootstrap/testbeds/control-client.ts'
 import { TestMesh } from './support/mesh.ts'
 
 let mesh: TestMesh

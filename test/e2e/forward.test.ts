@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { createInterface } from 'node:readline'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { TestMesh } from './support/mesh.ts'
 
 const notice = z.looseObject({

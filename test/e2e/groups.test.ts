@@ -8,20 +8,20 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { processesOf } from './support/conditions.ts'
 import { canMakeMachines, Machines } from './support/machines.ts'
 
 const TORCHRUN = fileURLToPath(new URL('../../node_modules/.cache/torch/bin/torchrun', import.meta.url))
-const SCRIPT = new URL('../../bootstrap/torch/all_reduce.py', import.meta.url)
+const SCRIPT = new URL('../../bootstrap/testbeds/torch/all_reduce.py', import.meta.url)
 
 const hasMachines = canMakeMachines()
 const hasTorch = existsSync(TORCHRUN)
 if (!hasMachines)
   process.stderr.write('the tests of tasks on several machines are skipped: only root can make networks\n')
 if (!hasTorch)
-  process.stderr.write('the test with a real torchrun is skipped: run bootstrap/torch/install.sh\n')
+  process.stderr.write('the test with a real torchrun is skipped: run bootstrap/testbeds/torch/install.sh\n')
 
 describe.skipIf(!hasMachines)('2 real nodes in one local network', () => {
   let folder: string

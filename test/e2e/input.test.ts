@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { CLI } from '../../bootstrap/demo/demo-node.ts'
+import { CLI } from '../../bootstrap/testbeds/demo-node.ts'
 import { TestMesh } from './support/mesh.ts'
 
 const run = promisify(execFile)

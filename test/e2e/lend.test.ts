@@ -2,7 +2,7 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { ran, TestMesh } from './support/mesh.ts'
 
 const answer = z.object({ lends: z.boolean(), because: z.array(z.string()), nodeRuns: z.boolean() })

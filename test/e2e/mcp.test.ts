@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { controlClient } from '../../bootstrap/control-client.ts'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
+import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { LIMITS, taskId } from '../../src/base/index.ts'
 import {
   type Agent,

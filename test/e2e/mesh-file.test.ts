@@ -3,7 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { controlClient } from '../../bootstrap/control-client.ts'
+import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
 import { folderForTest, meshFile } from '../features/schedules/mesh-file/support.ts'
 import { TestMesh, typedIn } from './support/mesh.ts'
 

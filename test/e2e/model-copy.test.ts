@@ -17,8 +17,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { CLI, DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { CLI, DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import {
   isInstalled,
   llamaServer,
@@ -26,8 +26,8 @@ import {
   ollamaSays,
   type ServerProcess,
   startOllama,
-} from '../../bootstrap/models/real-servers.ts'
-import { tinyModel } from '../../bootstrap/models/tiny-model.ts'
+} from '../../bootstrap/testbeds/models/real-servers.ts'
+import { tinyModel } from '../../bootstrap/testbeds/models/tiny-model.ts'
 import { KiB, MiB } from '../../src/base/index.ts'
 import { accountsCanRun, TestAccount } from './support/accounts.ts'
 import { untilConnected } from './support/conditions.ts'

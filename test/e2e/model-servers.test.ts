@@ -11,14 +11,16 @@ import {
   ollamaSays,
   type ServerProcess,
   startOllama,
-} from '../../bootstrap/models/real-servers.ts'
+} from '../../bootstrap/testbeds/models/real-servers.ts'
 import { PATIENT } from './support/conditions.ts'
 import { TestMesh } from './support/mesh.ts'
 import { pythonSays } from './support/model-clients.ts'
 import { addressOf, answerer, chat, modelsEnv, modelsOf, placesOf } from './support/models.ts'
 
 if (!hasLlamaCppPython)
-  process.stderr.write('the tests with real model servers are skipped: run bootstrap/models/install.sh\n')
+  process.stderr.write(
+    'the tests with real model servers are skipped: run bootstrap/testbeds/models/install.sh\n',
+  )
 
 describe.skipIf(!hasLlamaCppPython)('2 real nodes with real model servers', () => {
   let folder: string

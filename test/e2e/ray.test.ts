@@ -10,8 +10,8 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { canMakeMachines, Machines } from './support/machines.ts'
 import { typedIn } from './support/mesh.ts'
@@ -122,7 +122,7 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'populi-e2e-ray-'))
     project = join(folder, 'project')
-    await cp(new URL('../../bootstrap/ray', import.meta.url), project, { recursive: true })
+    await cp(new URL('../../bootstrap/testbeds/ray', import.meta.url), project, { recursive: true })
     machines = new Machines(['switch', 'desk', 'attic'])
     head = await boot(machines.on('desk'))
     other = await boot(machines.on('attic'))

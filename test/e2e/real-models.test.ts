@@ -4,8 +4,8 @@ import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { controlClient } from '../../bootstrap/control-client.ts'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
+import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import {
   isInstalled,
   llamaCommand,
@@ -14,7 +14,7 @@ import {
   ollamaSays,
   type ServerProcess,
   startOllama,
-} from '../../bootstrap/models/real-servers.ts'
+} from '../../bootstrap/testbeds/models/real-servers.ts'
 import { compiler } from '../gpu/fake-nvml/fake-driver.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { processesOf, untilTerminated } from './support/conditions.ts'
@@ -25,7 +25,9 @@ import { addressOf, answerer, chat, modelsEnv, placesOf } from './support/models
 
 const hasServers = isInstalled('ollama')
 if (!hasServers)
-  process.stderr.write('the tests with real model servers are skipped: run bootstrap/models/install.sh\n')
+  process.stderr.write(
+    'the tests with real model servers are skipped: run bootstrap/testbeds/models/install.sh\n',
+  )
 
 describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real model servers', () => {
   let folder: string

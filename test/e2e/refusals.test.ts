@@ -3,7 +3,7 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { ran, TestMesh } from './support/mesh.ts'
 
 const inviteShape = z.looseObject({ invite: z.string(), expiresUnixMs: z.number() })

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { PATIENT } from './support/conditions.ts'
 import { ran } from './support/mesh.ts'
 

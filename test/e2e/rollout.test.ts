@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { controlClient } from '../../bootstrap/control-client.ts'
-import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
+import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { TestMesh } from './support/mesh.ts'
 
 const TOKEN = 'the-token-of-this-mesh'

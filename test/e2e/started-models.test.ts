@@ -1,6 +1,6 @@
 /**
  * Servers of `[models.start]` on desk, with helpers on attic. Each machine has a network and a fake GPU of its own. The real
- * llama.cpp runs after `bootstrap/models/install-real.sh`, and a program that plays it otherwise.
+ * llama.cpp runs after `bootstrap/testbeds/models/install-real.sh`, and a program that plays it otherwise.
  */
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,10 +10,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parse, stringify } from 'smol-toml'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { controlClient } from '../../bootstrap/control-client.ts'
-import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { canSplit, rpcServerCommand, splitServerCommand } from '../../bootstrap/models/split.ts'
+import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
+import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
+import { canSplit, rpcServerCommand, splitServerCommand } from '../../bootstrap/testbeds/models/split.ts'
 import { compiler } from '../gpu/fake-nvml/fake-driver.ts'
 import { processesOf, untilTerminated } from './support/conditions.ts'
 import { canMakeMachines, Machines } from './support/machines.ts'

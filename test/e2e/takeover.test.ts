@@ -3,7 +3,7 @@ import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
-import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { ran, TestMesh, taskShape } from './support/mesh.ts'
 
 const takeover = z.looseObject({

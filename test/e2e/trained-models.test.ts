@@ -1,6 +1,6 @@
 /**
- * Trained models behind two real nodes. These tests run on request: after `bootstrap/models/install-real.sh model` and
- * `bootstrap/models/install-whisper.sh`, and with espeak-ng.
+ * Trained models behind two real nodes. These tests run on request: after `bootstrap/testbeds/models/install-real.sh model` and
+ * `bootstrap/testbeds/models/install-whisper.sh`, and with espeak-ng.
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -8,7 +8,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { llamaCommand, ollamaSays, TOOLS, toolPath } from '../../bootstrap/models/real-servers.ts'
+import { llamaCommand, ollamaSays, TOOLS, toolPath } from '../../bootstrap/testbeds/models/real-servers.ts'
 import { PATIENT } from './support/conditions.ts'
 import { TestMesh } from './support/mesh.ts'
 import { pythonSays } from './support/model-clients.ts'

@@ -3,8 +3,8 @@ import { appendFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { enrol } from '../../bootstrap/demo/scenario.ts'
+import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { enrol } from '../../bootstrap/testbeds/form-mesh.ts'
 import { ran } from './support/mesh.ts'
 
 let folder: string

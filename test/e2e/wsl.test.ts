@@ -4,8 +4,8 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { typedIn } from './support/mesh.ts'
 
 const canMount = spawnSync('unshare', ['--mount', 'true']).status === 0

@@ -2,7 +2,7 @@
 
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
-import { type ControlClient, controlClient } from '../../bootstrap/control-client.ts'
+import { type ControlClient, controlClient } from '../../bootstrap/testbeds/control-client.ts'
 import { type LeaseId, taskId } from '../../src/base/index.ts'
 import { Audit } from '../../src/node/audit/audit.ts'
 import { controlSocketPath } from '../../src/node/control/index.ts'

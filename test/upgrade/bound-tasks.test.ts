@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
+import { RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
 import { untilTask } from '../e2e/support/conditions.ts'
 import type { Machine } from './support/machine.ts'
 import { PATIENT } from './support/machine.ts'

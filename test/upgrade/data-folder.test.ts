@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
 import { LegacyProgram } from './support/legacy-program.ts'
 import { PrintingTask } from './support/printing-task.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { BEFORE_0_2 } from '../../bootstrap/released/releases.ts'
+import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
+import { BEFORE_0_2 } from '../../bootstrap/testbeds/released/releases.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
-import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
 import { typedIn } from '../e2e/support/mesh.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'

@@ -1,8 +1,8 @@
 /** The model proxy between a node of a release that has it and one of today's version. */
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { SINCE_0_2, SINCE_0_3 } from '../../bootstrap/released/releases.ts'
+import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
+import { SINCE_0_2, SINCE_0_3 } from '../../bootstrap/testbeds/released/releases.ts'
 import { addressOf, answerer, chat, modelsEnv } from '../e2e/support/models.ts'
 import { PlayedServer } from '../features/models/http/played-server.ts'
 import { PATIENT } from './support/machine.ts'

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, it } from 'vitest'
-import { unpackProgram } from '../../bootstrap/released/released-program.ts'
+import { unpackProgram } from '../../bootstrap/testbeds/released/released-program.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 

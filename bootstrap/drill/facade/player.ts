@@ -3,8 +3,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Random } from '../../../src/base/index.ts'
-import type { HttpClient } from '../../legacy/http-client.ts'
-import { LegacyClient, LegacyFailure } from '../../legacy/legacy-client.ts'
+import type { HttpClient } from '../../testbeds/legacy/http-client.ts'
+import { LegacyClient, LegacyFailure } from '../../testbeds/legacy/legacy-client.ts'
 import type { Requests, Told, Wish } from './history.ts'
 
 /** Pause after a lost connection, before another node is asked. */

@@ -2,7 +2,7 @@
  * The clients of the drill: senders and workers that share a mailbox, holders that compete for a few leases, and guests
  * that join and leave.
  */
-import { joining } from '../../legacy/legacy-client.ts'
+import { joining } from '../../testbeds/legacy/legacy-client.ts'
 import { Player } from './player.ts'
 
 /** All messages go to this receiver. */

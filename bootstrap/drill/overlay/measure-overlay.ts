@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { present } from '../../../src/base/index.ts'
 import { median, rounded } from '../../bench/stats.ts'
-import { enrol } from '../../demo/scenario.ts'
+import { enrol } from '../../testbeds/form-mesh.ts'
 import { DrillFailure } from '../drill-failure.ts'
 import { measureOutput } from './measure-output.ts'
 import { type HostName, ROUND_TRIP_MS } from './overlay-network.ts'

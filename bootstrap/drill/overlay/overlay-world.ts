@@ -1,9 +1,9 @@
 /** The mesh on the overlay network of this drill. */
 
 import type { NodeView, RunEvent, StatusView } from '../../../src/node/control/index.ts'
-import { type ControlClient, controlClient } from '../../control-client.ts'
-import { DemoNode } from '../../demo/demo-node.ts'
-import { formMesh } from '../../demo/scenario.ts'
+import { type ControlClient, controlClient } from '../../testbeds/control-client.ts'
+import { DemoNode } from '../../testbeds/demo-node.ts'
+import { formMesh } from '../../testbeds/form-mesh.ts'
 import { until } from '../waiting.ts'
 import { HOST_NAMES, type HostName, type OverlayNetwork, prefixOf, tunnelOf } from './overlay-network.ts'
 

@@ -18,7 +18,7 @@ const PROGRAMS = join(import.meta.dirname, '../../../node_modules/.cache/tailsca
 
 export async function realTailnet({ control }: TripWorld): Promise<Tailnet> {
   if (!existsSync(join(PROGRAMS, 'tailscaled')))
-    throw new DrillFailure('Tailscale is not built. Type: bootstrap/tailscale/install.sh')
+    throw new DrillFailure('Tailscale is not built. Type: bootstrap/testbeds/tailscale/install.sh')
   control.daemon(`exec ${PROGRAMS}/control ${CONTROL}`, 'control.log')
   await control.prints('ss -ltn', /:9911 /)
   const add = async (host: Host, options = ''): Promise<void> => {

@@ -1,8 +1,8 @@
 /** The conditions for which tests of real nodes wait. Gossip reaches each node at another time, so those about the mesh ask all nodes. */
 import { readdir, readFile } from 'node:fs/promises'
 import { expect, vi } from 'vitest'
-import { controlClient } from '../../../bootstrap/control-client.ts'
-import type { DemoNode } from '../../../bootstrap/demo/demo-node.ts'
+import { controlClient } from '../../../bootstrap/testbeds/control-client.ts'
+import type { DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 
 /**
  * The timeout only decides when a hanging test is reported, because a node takes up to a minute to start on a busy machine.

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync }
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, vi } from 'vitest'
-import type { DemoNode } from '../../../bootstrap/demo/demo-node.ts'
+import type { DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 import { Random } from '../../../src/base/index.ts'
 import { PATIENT } from './conditions.ts'
 import { type Files, FolderModel, type Submitted } from './folder-model.ts'

@@ -3,7 +3,7 @@
  * the process, with its pipes, signals or terminal, calls `DemoNode.start`.
  */
 import { Readable } from 'node:stream'
-import { type CliCall, type CliResult, DemoNode } from '../../../bootstrap/demo/demo-node.ts'
+import { type CliCall, type CliResult, DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 import manifest from '../../../package.json' with { type: 'json' }
 import { type CliDeps, type CliIo, main } from '../../../src/cli/index.ts'
 import { processIo } from '../../../src/cli/io.ts'

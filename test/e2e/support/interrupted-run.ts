@@ -1,7 +1,7 @@
 /** `populi run` of a real program that saves its work after SIGINT. */
 import { once } from 'node:events'
 import { expect, onTestFinished } from 'vitest'
-import type { DemoNode } from '../../../bootstrap/demo/demo-node.ts'
+import type { DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 
 /** It saves until the file `flag` exists. */
 const saver = (flag: string): string => `

@@ -4,8 +4,8 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { z } from 'zod'
-import { DemoNode, type DemoRunEvent, outputOf, type Status } from '../../../bootstrap/demo/demo-node.ts'
-import { formMesh } from '../../../bootstrap/demo/scenario.ts'
+import { DemoNode, type DemoRunEvent, outputOf, type Status } from '../../../bootstrap/testbeds/demo-node.ts'
+import { formMesh } from '../../../bootstrap/testbeds/form-mesh.ts'
 import { untilConnected } from './conditions.ts'
 
 export const taskShape = z.looseObject({

@@ -1,7 +1,7 @@
 /** curl and OpenAI's own clients, each with and without a stream. They never repeat a request, so that no failure hides. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { TOOLS, toolPath } from '../../../bootstrap/models/real-servers.ts'
+import { TOOLS, toolPath } from '../../../bootstrap/testbeds/models/real-servers.ts'
 
 const QUESTION = { model: 'tiny', messages: [{ role: 'user', content: 'hello' }], max_tokens: 4 }
 

@@ -1,6 +1,6 @@
 /** Asks the model proxy of a real node. */
-import { controlClient } from '../../../bootstrap/control-client.ts'
-import type { DemoNode } from '../../../bootstrap/demo/demo-node.ts'
+import { controlClient } from '../../../bootstrap/testbeds/control-client.ts'
+import type { DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 
 /** The node asks these servers and no usual port. A comma alone is an empty list. */
 export const modelsEnv = (...servers: readonly string[]) => ({

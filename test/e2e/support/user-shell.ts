@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect } from 'vitest'
-import { CLI, type DemoNode } from '../../../bootstrap/demo/demo-node.ts'
+import { CLI, type DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 
 const TODAY = CLI
 const GIT_USER = {

@@ -3,7 +3,7 @@ import { execFile, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'vitest'
-import { CLI, NODE_FLAGS } from '../../../bootstrap/demo/demo-node.ts'
+import { CLI, NODE_FLAGS } from '../../../bootstrap/testbeds/demo-node.ts'
 
 const run = promisify(execFile)
 

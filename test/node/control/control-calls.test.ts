@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { controlClient } from '../../../bootstrap/control-client.ts'
+import { controlClient } from '../../../bootstrap/testbeds/control-client.ts'
 import { CodedError, InvariantError, LIMITS, taskId } from '../../../src/base/index.ts'
 import {
   abortOf,

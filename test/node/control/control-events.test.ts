@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { controlClient } from '../../../bootstrap/control-client.ts'
+import { controlClient } from '../../../bootstrap/testbeds/control-client.ts'
 import { unixMs } from '../../../src/base/index.ts'
 import { type EventNotice, type EventQuery, toJson } from '../../../src/node/control/index.ts'
 import { encodeFrame } from '../../../src/node/control/run-frames.ts'

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { controlClient } from '../../../bootstrap/control-client.ts'
+import { controlClient } from '../../../bootstrap/testbeds/control-client.ts'
 import { CodedError, MiB, taskId } from '../../../src/base/index.ts'
 import type { LogEvent, LogRequest } from '../../../src/node/control/index.ts'
 import { encodeFrame } from '../../../src/node/control/run-frames.ts'

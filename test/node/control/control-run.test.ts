@@ -1,7 +1,7 @@
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { controlClient } from '../../../bootstrap/control-client.ts'
+import { controlClient } from '../../../bootstrap/testbeds/control-client.ts'
 import { CodedError, LIMITS, MiB, taskId } from '../../../src/base/index.ts'
 import { type RunEvent, toJson } from '../../../src/node/control/index.ts'
 import { encodeFrame } from '../../../src/node/control/run-frames.ts'

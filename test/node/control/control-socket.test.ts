@@ -2,7 +2,7 @@ import { chmod, link, lstat, mkdir, readFile, rename, stat, writeFile } from 'no
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
-import { controlClient } from '../../../bootstrap/control-client.ts'
+import { controlClient } from '../../../bootstrap/testbeds/control-client.ts'
 import { controlSocketPath } from '../../../src/node/control/index.ts'
 import { FakeControl, STATUS } from './fake-control.ts'
 import { serverOn, started, temporaryFolder } from './harness.ts'

@@ -1,8 +1,8 @@
 /** A program that uses the older HTTP contract. It joins before an upgrade and stays the same. */
 import { expect, vi } from 'vitest'
 import { becomes } from '../../../bootstrap/drill/waiting.ts'
-import { HttpClient } from '../../../bootstrap/legacy/http-client.ts'
-import { joining, LegacyClient } from '../../../bootstrap/legacy/legacy-client.ts'
+import { HttpClient } from '../../../bootstrap/testbeds/legacy/http-client.ts'
+import { joining, LegacyClient } from '../../../bootstrap/testbeds/legacy/legacy-client.ts'
 import { type Machine, PATIENT } from './machine.ts'
 
 const NAME = 'printer'

@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { expect, inject, vi } from 'vitest'
 import { z } from 'zod'
-import { DemoNode, type Status, statusShape } from '../../../bootstrap/demo/demo-node.ts'
+import { DemoNode, type Status, statusShape } from '../../../bootstrap/testbeds/demo-node.ts'
 import { untilTask } from '../../e2e/support/conditions.ts'
 import { taskShape } from '../../e2e/support/mesh.ts'
 

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { TestProject } from 'vitest/node'
-import { unpackProgram } from '../../../bootstrap/released/released-program.ts'
-import { RELEASES } from '../../../bootstrap/released/releases.ts'
+import { unpackProgram } from '../../../bootstrap/testbeds/released/released-program.ts'
+import { RELEASES } from '../../../bootstrap/testbeds/released/releases.ts'
 
 declare module 'vitest' {
   export interface ProvidedContext {

@@ -1,8 +1,8 @@
 /** Orders of admins, and the queue statistics. Needs an open server. */
 
 import { expect, test, vi } from 'vitest'
-import type { Answer } from '../../../../bootstrap/legacy/http-client.ts'
-import { joining } from '../../../../bootstrap/legacy/legacy-client.ts'
+import type { Answer } from '../../../../bootstrap/testbeds/legacy/http-client.ts'
+import { joining } from '../../../../bootstrap/testbeds/legacy/legacy-client.ts'
 import { PATIENT } from '../../support/conditions.ts'
 import type { Site } from '../support/site.ts'
 

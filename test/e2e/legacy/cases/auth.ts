@@ -1,6 +1,6 @@
 /** Authentication and roles. Needs a server with four role tokens and an HS256 secret. */
 import { expect, test } from 'vitest'
-import type { Answer } from '../../../../bootstrap/legacy/http-client.ts'
+import type { Answer } from '../../../../bootstrap/testbeds/legacy/http-client.ts'
 import { jwt, nowSeconds, SigningKey } from '../support/credentials.ts'
 import { BODIES } from '../support/routes.ts'
 import type { Extras, Site } from '../support/site.ts'

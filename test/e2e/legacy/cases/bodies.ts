@@ -3,7 +3,7 @@
  * default body limit.
  */
 import { expect, test } from 'vitest'
-import type { Answer } from '../../../../bootstrap/legacy/http-client.ts'
+import type { Answer } from '../../../../bootstrap/testbeds/legacy/http-client.ts'
 import { type Field, LEGACY_ROUTES } from '../../../../src/contract/index.ts'
 import { BODIES, GONE, READS } from '../support/routes.ts'
 import type { Site } from '../support/site.ts'

@@ -1,7 +1,7 @@
 /** Claims of messages: which node gets which message, and for how long. Needs an open server. */
 
 import { expect, test, vi } from 'vitest'
-import { joining, type LegacyClient } from '../../../../bootstrap/legacy/legacy-client.ts'
+import { joining, type LegacyClient } from '../../../../bootstrap/testbeds/legacy/legacy-client.ts'
 import { PATIENT } from '../../support/conditions.ts'
 import type { Site } from '../support/site.ts'
 

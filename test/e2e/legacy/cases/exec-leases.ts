@@ -1,7 +1,7 @@
 /** Exec leases. Needs an open server. */
 import { expect, test } from 'vitest'
-import { joining } from '../../../../bootstrap/legacy/legacy-client.ts'
-import { execLease } from '../../../../bootstrap/legacy/wire.ts'
+import { joining } from '../../../../bootstrap/testbeds/legacy/legacy-client.ts'
+import { execLease } from '../../../../bootstrap/testbeds/legacy/wire.ts'
 import type { Site } from '../support/site.ts'
 
 const LEASE = '/v1/populi/exec/lease'

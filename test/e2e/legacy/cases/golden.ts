@@ -1,6 +1,6 @@
 /** Golden samples: the exact bytes of the old server, except for times and lease ids. Needs a new open server. */
 import { expect, test } from 'vitest'
-import type { Answer } from '../../../../bootstrap/legacy/http-client.ts'
+import type { Answer } from '../../../../bootstrap/testbeds/legacy/http-client.ts'
 import type { Site } from '../support/site.ts'
 
 const TIME = /\b1[0-9]{12}\b/g

@@ -3,7 +3,7 @@
  * their assertions. All other cases are in `cases/`, by route.
  */
 import { expect, test, vi } from 'vitest'
-import { joining, type LegacyClient } from '../../../../bootstrap/legacy/legacy-client.ts'
+import { joining, type LegacyClient } from '../../../../bootstrap/testbeds/legacy/legacy-client.ts'
 import { PATIENT } from '../../support/conditions.ts'
 import { jwt, nowSeconds, SigningKey } from '../support/credentials.ts'
 import type { Site } from '../support/site.ts'

@@ -1,7 +1,7 @@
 /** The list of nodes, and which of their fields are kept. Needs an open server without a scope. */
 import { expect, test } from 'vitest'
-import { joining } from '../../../../bootstrap/legacy/legacy-client.ts'
-import type { NodeRecord } from '../../../../bootstrap/legacy/wire.ts'
+import { joining } from '../../../../bootstrap/testbeds/legacy/legacy-client.ts'
+import type { NodeRecord } from '../../../../bootstrap/testbeds/legacy/wire.ts'
 import { present } from '../../../../src/base/index.ts'
 import type { Site } from '../support/site.ts'
 

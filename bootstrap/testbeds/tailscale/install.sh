@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 version=${TAILSCALE_VERSION:-v1.102.5}
-target=$(cd ../.. && pwd)/node_modules/.cache/tailscale
+target=$(cd ../../.. && pwd)/node_modules/.cache/tailscale
 tags=$(printf 'ts_omit_%s,' logtail netlog captiveportal clientupdate portmapper debugportmapper cloud aws identityfederation)
 
 mkdir -p "$target/module/control"

@@ -6,11 +6,11 @@ import { dirname, join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { assert } from '../../src/base/index.ts'
-import { freePort } from '../../src/features/models/http/index.ts'
+import { assert } from '../../../src/base/index.ts'
+import { freePort } from '../../../src/features/models/http/index.ts'
 import { tinyModel } from './tiny-model.ts'
 
-export const TOOLS = fileURLToPath(new URL('../../node_modules/.cache/models', import.meta.url))
+export const TOOLS = fileURLToPath(new URL('../../../node_modules/.cache/models', import.meta.url))
 
 type Tool = 'llama-server' | 'ollama' | 'python' | 'litellm' | 'whisper-server'
 export const toolPath = (tool: Tool): string => join(TOOLS, tool, 'bin', tool)

@@ -9,13 +9,13 @@ import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { DrillFailure } from '../drill/drill-failure.ts'
-import { until } from '../drill/waiting.ts'
+import { DrillFailure } from '../../drill/drill-failure.ts'
+import { until } from '../../drill/waiting.ts'
 
 export const ENGINES = ['podman', 'docker'] as const
 export type EngineName = (typeof ENGINES)[number]
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '')
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url)).replace(/\/$/, '')
 const TOOLS = join(ROOT, 'node_modules/.cache/docker/usr')
 const NEEDED = [`${TOOLS}/sbin/dockerd`, '/usr/bin/podman', '/usr/bin/newuidmap', '/bin/busybox']
 const PATH = `${TOOLS}/bin:${TOOLS}/sbin:/usr/sbin:/usr/bin:/sbin:/bin`
@@ -59,7 +59,7 @@ export function labBlocker(): string | undefined {
   if (process.getuid?.() !== 0) return 'it needs root'
   return NEEDED.every(existsSync)
     ? undefined
-    : 'the engines are missing: type `bootstrap/containers/install.sh`'
+    : 'the engines are missing: type `bootstrap/testbeds/containers/install.sh`'
 }
 
 export class EngineLab {

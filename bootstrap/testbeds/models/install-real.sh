@@ -3,7 +3,7 @@
 #   model  SmolLM2-135M-Instruct (Apache-2.0, by Hugging Face) as a GGUF file
 #   rpc    llama-server and ggml-rpc-server with the RPC back end, which conda-forge's build lacks. Needs cmake and a C++ compiler.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 tools=$PWD/node_modules/.cache/models
 work=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; rm -rf "$work"' EXIT

@@ -2,7 +2,7 @@
 # Installs PyTorch for the test of tasks on several machines, into node_modules/.cache/torch. Needs micromamba.
 # The build is that of conda-forge, because the Linux wheel on PyPI brings several gigabytes of CUDA libraries.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 prefix=$PWD/node_modules/.cache/torch
 
 [ -x "$prefix/bin/torchrun" ] ||

@@ -2,7 +2,7 @@
  * A language model of half a MiB with random weights, as a GGUF file (version 3) that llama.cpp and ollama load. It
  * writes random letters and never stops by itself, so `max_tokens` decides the length of an answer.
  */
-import { Random } from '../../src/base/index.ts'
+import { Random } from '../../../src/base/index.ts'
 
 const WIDTH = 64
 const BLOCKS = 2

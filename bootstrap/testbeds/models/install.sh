@@ -2,7 +2,7 @@
 # Installs the real model servers and their clients for tests and for `npm run bench -- models`, into
 # node_modules/.cache/models. With the argument `litellm` it also installs the peer of that bench. Needs micromamba and Python.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 tools=$PWD/node_modules/.cache/models
 
 # Each server has a folder of its own, because ollama crashes when it finds the libraries of llama.cpp.

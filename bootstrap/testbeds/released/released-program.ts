@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { z } from 'zod'
 import type { Release } from './releases.ts'
 
-const ROOT = join(import.meta.dirname, '../..')
+const ROOT = join(import.meta.dirname, '../../..')
 const MANIFEST = ['package.json', 'package-lock.json'] as const
 
 const run = promisify(execFile)

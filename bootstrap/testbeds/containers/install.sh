@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the real container engines for tests and for `npm run drill -- tasks --engine`. Needs Debian and root.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 tools=$PWD/node_modules/.cache/docker
 export DEBIAN_FRONTEND=noninteractive
 

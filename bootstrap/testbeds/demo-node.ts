@@ -11,7 +11,7 @@ import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
-import { controlClient } from '../control-client.ts'
+import { controlClient } from './control-client.ts'
 
 const SOURCES = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 /** The long tests name a bundle of the sources. */

@@ -1,6 +1,6 @@
 /** A client for the calls of the core and of all features, for drills, benchmarks and tests. */
-import { ALL_CALLS } from '../src/features/index.ts'
-import { type Client, connect } from '../src/node/control/index.ts'
+import { ALL_CALLS } from '../../src/features/index.ts'
+import { type Client, connect } from '../../src/node/control/index.ts'
 
 export type ControlClient = Client<typeof ALL_CALLS>
 
