@@ -20,7 +20,7 @@ describe.skipIf(compiler === undefined)('1 node with a fake NVIDIA driver', () =
   async function startWithDriver(settings: Settings, scenario: readonly string[] = []) {
     const driver = FakeDriver.build()
     driver.set(scenario)
-    const desk = await startDesk({ 'gpu.nvmlLibrary': driver.library, 'gpu.pollEveryMs': 200, ...settings })
+    const desk = await startDesk({ 'gpu.nvmlLibrary': driver.library, 'gpu.lookEveryMs': 200, ...settings })
     await expect.poll(() => desk.host.gpus.inventory).toHaveLength(2)
     return { desk, driver }
   }
@@ -60,7 +60,7 @@ describe.skipIf(compiler === undefined)('1 node with a fake NVIDIA driver', () =
     await expect.poll(() => listGpus(desk)).toMatchObject([{ state: 'free' }, {}])
   })
 
-  test('`gpu.nvmlLibrary` is probed every `gpu.pollEveryMs`, and its metrics have `metrics.hostLabel`', async () => {
+  test('`gpu.nvmlLibrary` is probed every `gpu.lookEveryMs`, and its metrics have `metrics.hostLabel`', async () => {
     const { desk } = await startWithDriver({ 'metrics.hostLabel': 'hostname' })
     const { mock } = vi.spyOn(desk.host.gpus, 'observe')
     const startMs = performance.now()

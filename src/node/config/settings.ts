@@ -339,7 +339,7 @@ export const SETTINGS = {
     doc: 'Whether tasks can have the GPU that is built into an AMD processor.',
   }),
   gpuLookEveryMs: setting({
-    key: 'gpu.pollEveryMs',
+    key: 'gpu.lookEveryMs',
     env: ['POPULI_GPU_LOOK_EVERY_MS'],
     flag: 'gpu-look-every-ms',
     kind: spanKind(200, 600_000),
