@@ -22,7 +22,7 @@ const answer = z.discriminatedUnion('ok', [
     id: z.number().int().nonnegative(),
     /** The TTL of the granted or renewed lease. The holder plans by this value, not by the one that was requested. */
     ttlMs: z.number().int().positive().optional(),
-    /** The encoded roster entry of an enrolment, or the end of something that a legacy client was given. */
+    /** The encoded roster entry of an enrolment, or the expiry time of a legacy client's lease or message claim. */
     data: bytesSchema.optional(),
   }),
   z.object({
@@ -44,7 +44,7 @@ export const accepted = (
   ...more,
 })
 
-/** The answer for something that a legacy client was given until a certain time. */
+/** Accepts a legacy client's lease or message claim, and includes its expiry time. */
 export const acceptedUntil = (id: number, untilUnixMs: UnixMs): Answer =>
   accepted(id, { data: encode(untilUnixMs) })
 

@@ -25,7 +25,7 @@ export type AuthorityEvent =
   /** Only the leader needs this event, so a snapshot causes none. */
   | { readonly type: 'schedule-changed'; readonly name: string }
   | { readonly type: 'legacy-joined'; readonly node: LegacyNode }
-  /** `forgotten`: the node was silent for a long time, and another one needed its place. `unseen`: see `LeaseEnd`. */
+  /** `forgotten`: the node was silent for a long time and was evicted to admit a new node. `unseen`: see `LeaseEnd`. */
   | {
       readonly type: 'legacy-left'
       readonly node: LegacyNode

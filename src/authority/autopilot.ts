@@ -42,7 +42,7 @@ import type { AutopilotOptions, CandidateView, VoterPlan, VoterView } from './vo
 import { isDesktop, isLaptop, isOutdated, oddAtMost, seatsWithLaptopsLast } from './voter-seats.ts'
 import { truthOf } from './voter-truth.ts'
 
-/** An admitted peer or a present voter, with its place in the present configuration. */
+/** An admitted peer or a current voter, with its role in the current Raft configuration. */
 interface Member extends CandidateView {
   readonly isAdmitted: boolean
   readonly isSelf: boolean
@@ -62,7 +62,7 @@ class Planner {
   private readonly options: AutopilotOptions
   private readonly members: readonly Member[]
   private readonly truth: string
-  /** A desktop votes or could vote now, and every possible leader knows what follows from that. */
+  /** Laptops rank last for votes: a desktop votes or could vote now, and no possible leader runs a version without this rule. */
   private readonly areLaptopsLast: boolean
 
   constructor(view: VoterView, now: BootMs, options: AutopilotOptions) {
@@ -122,7 +122,7 @@ class Planner {
     return this.areLaptopsLast && isLaptop(member)
   }
 
-  /** Whether a voter keeps its vote: its policy allows it, and it has not been away for long. */
+  /** A voter keeps its vote if its policy allows voting and it has not been disconnected for `deadVoterDelayMs`. */
   private keepsVote(member: Member): boolean {
     return policyOf(member) !== 'never' && !this.isAway(member, this.options.deadVoterDelayMs)
   }
@@ -159,7 +159,7 @@ class Planner {
     )
   }
 
-  /** All other connected machines, and all present members, as far as there is space. */
+  /** The machines besides `voters` that are connected or already in the Raft group, up to `LIMITS.raftLearnersMax`. */
   private wantedLearners(voters: readonly Member[]): readonly PeerId[] {
     const rank = (member: Member): number => {
       const isMember = member.isLearner || member.isVoter
@@ -179,10 +179,7 @@ class Planner {
     )
   }
 
-  /**
-   * Whether both halves of the joint configuration have a majority that can commit it. In the new half it must also have
-   * caught up.
-   */
+  /** Whether the joint configuration can commit: most old voters are connected, and most new voters are connected and caught up. */
   private canCommit(wanted: readonly Member[]): boolean {
     const voters = this.members.filter(({ isVoter }) => isVoter)
     return (
@@ -294,10 +291,7 @@ const policyOf = ({ isWitness, policy }: Member): Member['policy'] => (isWitness
 const isHealthy = ({ isSelf, isConnected, caughtUpSince }: Member): boolean =>
   isSelf || (isConnected && caughtUpSince !== undefined)
 
-/**
- * Orders members by their claim to a vote; the smaller one is better. This is a total order, so that every leader decides
- * alike.
- */
+/** Sorts the best candidates for a vote first. This is a total order, so that every leader makes the same choice. */
 function bySeat(left: Member, right: Member): number {
   return (
     claimOf(left) - claimOf(right) ||
@@ -316,7 +310,7 @@ function claimOf(member: Member): number {
   return policy + (member.isVoter ? 0 : 4) + place
 }
 
-/** A longer connection is better. Among machines that are away, the one that left most recently is better. */
+/** A longer connection is better. Among disconnected machines, the most recently connected is better. */
 const trustedSince = ({ isConnected, connectionSince }: Member): number =>
   isConnected ? connectionSince : -connectionSince
 

@@ -1,16 +1,12 @@
 /**
- * Decides which messages a node may handle, from the fields of the message and the record of the node. The rules are
- * those of the older server, with one difference: any node that is not public may handle a message without a privacy
- * class (ADR 0023).
+ * Decides which messages a node may handle, from the fields of the message and the record of the node. The rules are those of the legacy
+ * server, with one difference: any node that is not public may handle a message without a privacy class (ADR 0023).
  */
 import type { LegacyNode, MailMessage } from './legacy-rows.ts'
 
 type Fields = LegacyNode['record']
 
-/**
- * A public node gets no messages of these classes. Only the sender knows the meaning of other classes, and the older
- * server gave such messages to any node.
- */
+/** A public node gets no messages of these classes. Only the sender knows the meaning of other classes, and the legacy server gave such messages to any node. */
 const NOT_FOR_PUBLIC: ReadonlySet<string | undefined> = new Set([
   undefined,
   'private',
@@ -43,7 +39,7 @@ function isDonatedTo(message: MailMessage, policy: Fields, owner: string | undef
   return allowed == null || (owner !== undefined && list(allowed).includes(owner))
 }
 
-/** The older server compared the slot with the name of the kind in its own code, where `text_infer` is `textinfer`. */
+/** Drops underscores because the legacy server compared against its internal kind names, where `text_infer` is `textinfer`. */
 function isSlotFor(slot: unknown, taskKind: string): boolean {
   const kind = isFields(slot) ? word(slot['task_kind']) : undefined
   return kind?.replaceAll('_', '') === taskKind.toLowerCase()

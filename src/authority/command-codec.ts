@@ -114,7 +114,7 @@ const packedRequest = z
     request === null ? undefined : { session: request[0], sequence: request[1], answeredBelow: request[2] },
   )
 
-// The maps come first, because hardly any array gets here.
+// The map schema is tried first, because the fast readers have already handled almost all array commands.
 const packedProposal = z.tuple([peer, packedRequest, unixMs, z.union([commandSchema, hotCommand])]).transform(
   ([requester, request, atUnixMs, command]): Proposal => ({
     requester,
@@ -158,7 +158,7 @@ export function decodeProposal(data: Uint8Array): Proposal {
   return checkProposal(value)
 }
 
-/** `undefined` where there is none to be seen. */
+/** The command type or code of an unvalidated proposal; `undefined` if it has none. */
 function kindOf(value: unknown): string | number | undefined {
   const command: unknown = Array.isArray(value) && value.length === 4 ? value[3] : undefined
   const kind: unknown = Array.isArray(command) ? command[0] : (command as { type?: unknown } | null)?.type
@@ -182,7 +182,7 @@ export function decodeClientRequest(data: Uint8Array): ClientRequest {
   return readClientRequest(value) ?? checkClientRequest(value)
 }
 
-/** Checks a request that is not sent to another node. @throws CodedError `input.invalid`, `wire.malformed` */
+/** Validates a request that is handled locally instead of being sent to another node. @throws CodedError `input.invalid`, `wire.malformed` */
 export function checkedClientRequest(asked: ClientRequest): ClientRequest {
   const read = readClientRequest([packRequest(asked.request), pack(asked.command)])
   if (read === undefined) encodeClientRequest(asked)

@@ -31,17 +31,17 @@ const grantLease = z.object({ type: z.literal('lease.grant'), scopeKey, holder: 
 const renewLease = z.object({ type: z.literal('lease.renew'), leaseId, ttlMs: ttlMs.optional() })
 
 /**
- * Sent by the holder when it is terminated. The grantor may also release the lease before the first renewal, if it knows
- * that the holder was never told of the lease or has refused it.
+ * Sent by the holder once its work has stopped. The grantor may also release the lease before the first renewal, if it knows that the
+ * holder was never informed of the lease or has refused it.
  */
 const releaseLease = z.object({ type: z.literal('lease.release'), leaseId })
 
 /**
- * Revokes a lease. Without `force` the lease can no longer be renewed, and its key cools until the holder has released
+ * Revokes a lease. Without `force` the lease can no longer be renewed, and its key stays taken ("cooling") until the holder has released
  * it or its span has passed. With `force` the key is free at once, and single ownership is waived.
  *
- * Only a peer whose credential has the role `admin` may ask. The proposing leader checks this, because a pure core
- * cannot read credentials. The core records the requester with the lease.
+ * Only a peer whose credential has the role `admin` may ask. The proposing leader checks this, because a pure core cannot read
+ * credentials. The core records the requester with the lease.
  */
 const revokeLease = z.object({
   type: z.literal('lease.revoke'),
@@ -65,7 +65,7 @@ const createInvite = z.object({
   /** Proves knowledge of the invite's secret. The secret itself exists only in the invite. */
   derivedKey: bytes(LIMITS.inviteKeyBytesMax),
   expiresUnixMs: unixMs,
-  /** Present when the inviting machine admits with its own key (ADR 0048). The log has it only after the feature `own_keys`. */
+  /** Present when the inviting machine admits with its own key (ADR 0048). Requires the log feature `own_keys`. */
   admits: admits.optional(),
 })
 
@@ -137,7 +137,7 @@ export const proposalSchema = z.object({
   requester: peer,
   /** Absent for `session.open` and for the leader's own commands. */
   request: requestIdSchema.optional(),
-  /** The leader's wall clock at the proposal. It serves people, and never decides about leases. */
+  /** The leader's wall clock at the proposal. It is shown to users, and never decides when a lease expires. */
   atUnixMs: unixMs,
   command: commandSchema,
 })

@@ -1,8 +1,7 @@
 /**
- * Leases of legacy clients. They use the same keys as the leases of nodes, so that a task has one owner, whichever way
- * it was requested. Only the holder and the end differ. The holder is a name that the client gives, and the same name
- * gets its lease again when it asks again. The client was told when its lease ends, so the leader counts exactly the
- * TTL, from its proposal.
+ * Leases of legacy clients. They use the same keys as the leases of nodes, so that a task has one owner, whichever way it was requested.
+ * Only the holder and the expiry differ. The holder is a name that the client supplies, and a repeated request under that name renews the
+ * same lease. The client receives the expiry time, so the leader counts exactly the TTL, from the time of the proposal.
  */
 import { type LeaseId, LIMITS, type UnixMs, unixMs } from '../base/index.ts'
 import { type Answer, accepted, acceptedUntil, refused } from './answers.ts'
@@ -72,8 +71,8 @@ function prolong({ tables, proposal, events }: ApplyContext, lease: ClientLease)
 }
 
 /**
- * `isOver`: the holder was told that its lease has ended by now, but the authority cannot expire it yet, because the
- * leader changed. The client should then ask again, instead of being told that the lease is held.
+ * `isOver`: the expiry time given to the holder has passed, but the authority cannot expire the lease yet, because the leader changed.
+ * The client should then retry, instead of being told that the lease is held.
  */
 function taken(lease: Lease, now: UnixMs): Answer {
   const { scopeKey, leaseId, client } = lease
@@ -81,7 +80,7 @@ function taken(lease: Lease, now: UnixMs): Answer {
   return refused('lease.held', { scopeKey, holder: nameOf(lease), leaseId, isOver })
 }
 
-/** A lease of the machine with the same name belongs to that machine, and the client may not change it. */
+/** Matches only leases of legacy clients: a client may not change the lease of a mesh machine that has the same name. */
 const isOf = (lease: Lease | undefined, claimer: string): lease is ClientLease =>
   lease?.client?.nodeId === claimer
 

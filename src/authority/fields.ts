@@ -57,7 +57,7 @@ export const unixMs = z
   .nonnegative()
   .transform((value) => value as UnixMs)
 
-/** As what an invite admits a machine, and for how long. Without `forMs`, it stays until it leaves or is expelled. */
+/** The role that an invite grants, and for how long. Without `forMs`, the machine stays until it leaves or is expelled. */
 export const admits = z.object({
   role: z.enum(ROLES),
   forMs: z.number().int().min(1).max(LIMITS.credentialValidityMs).optional(),

@@ -34,14 +34,11 @@ interface LeasePlan {
   readonly terminatedBy: BootMs
 }
 
-/** The part of the TTL after which the holder renews. There is time for more tries before the end. */
+/** The fraction of the TTL after which the holder renews. It leaves time for retries before the lease expires. */
 const RENEW_PART = 1 / 3
-/** The part of the TTL after which a renewal without an answer is repeated. */
+/** The fraction of the TTL after which an unanswered renewal is retried. */
 export const RETRY_PART = 1 / 12
-/**
- * The part of the TTL during which the work is never ended because of a missing answer, however long the grace. A
- * renewal has had its chance by then.
- */
+/** An unanswered renewal never stops the work before this fraction of the TTL, however long the grace, so renewal gets a chance. */
 const TERM_PART_MIN = 1 / 2
 
 /**
@@ -65,7 +62,7 @@ export function planLease(from: BootMs, ttlMs: number, driftRatio: number, budge
 
 type HeldLeaseAction = 'none' | 'renew' | 'lost' | 'revoked'
 
-/** One lease at its holder, from beginning to end. */
+/** The holder's state for one lease. */
 export class HeldLease {
   readonly leaseId: LeaseId
   private currentTtlMs: number
@@ -78,7 +75,7 @@ export class HeldLease {
   constructor(init: {
     leaseId: LeaseId
     ttlMs: number
-    /** `s` of the timing argument. */
+    /** The start of the span: `s` in the comment at the top of this file. */
     from: BootMs
     driftRatio: number
     budget: StopBudget
@@ -120,14 +117,14 @@ export class HeldLease {
     this.nextAttemptAt = plan.renewAt
   }
 
-  /** The authority no longer knows this lease as one of this holder. */
+  /** A renewal was refused: the authority no longer lists this lease for this holder. */
   refused(): void {
     this.end ??= 'lost'
   }
 
   /**
-   * The lease was revoked. The work stops now, with its usual grace as far as the span allows. The holder releases the
-   * lease as soon as it is terminated, so that the key need not cool for the rest of the span.
+   * The lease was revoked. The work stops now, with its usual grace as far as the span allows. The holder releases the lease as soon as
+   * the work has stopped, so that the key does not stay blocked for the rest of the span.
    */
   revoked(now: BootMs): void {
     if (this.end !== undefined) return

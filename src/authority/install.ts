@@ -48,7 +48,7 @@ function leaseEvents(known: Lease | undefined, lease: Lease): AuthorityEvent[] {
   return [...began, ...renewed, ...(isRevoked ? [{ type: 'lease-revoked', lease } as const] : [])]
 }
 
-/** A node that left and joined again counts as another one. */
+/** A node that left and rejoined counts as a new node. */
 function legacyChanges(before: Tables, after: Tables): AuthorityEvent[] {
   const isIn = ({ legacy }: Tables, { nodeId, since }: LegacyNode): boolean =>
     legacy.nodes.get(nodeId)?.since === since

@@ -23,9 +23,8 @@ export const isFarOff = (distanceMs: number): boolean =>
   Number.isFinite(distanceMs) && distanceMs >= GAIN_MS_MIN
 
 /**
- * The voter that is nearest to a majority, if a commit under it takes at most half as long as under the leader, and at
- * least `GAIN_MS_MIN` less. No voter can then be nearer than the new leader by as much, so leadership does not move
- * back and forth.
+ * The voter that is nearest to a majority, if its commit latency would be at most half the leader's, and at least `GAIN_MS_MIN` lower. No
+ * voter can beat the new leader by the same margin, so leadership does not move back and forth.
  */
 export function nearerVoter(
   leaderDistanceMs: number,

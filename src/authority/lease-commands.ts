@@ -57,10 +57,7 @@ export function releaseLease(context: ApplyContext, command: CommandOf<'lease.re
   return accepted(lease.leaseId)
 }
 
-/**
- * The proposing leader checks the requester's role, because it can read credentials. A second revocation does not
- * change a cooling lease, but a forced one still ends it.
- */
+/** The proposing leader checks the requester's role, because it can read credentials. Revoking an already revoked lease has no effect, unless it is forced. */
 export function revokeLease(context: ApplyContext, command: CommandOf<'lease.revoke'>): Answer {
   const lease = context.tables.leases.get(command.leaseId)
   if (lease === undefined) return refused('lease.unknown', { leaseId: command.leaseId })
@@ -103,7 +100,7 @@ export function end(context: ApplyContext, lease: Lease, how: LeaseEnd): void {
   context.events.push({ type: 'lease-ended', lease, how })
 }
 
-/** No clock is read here. The lease ends at the latest one TTL after the last renewal or the last change of leader. */
+/** Refuses a key whose revoked lease has not ended. No clock is read here: the lease ends at most one TTL after the last renewal or leader change. */
 export function cooling(lease: Lease): Answer {
   const { scopeKey, holder, leaseId, ttlMs } = lease
   return refused('lease.cooling', { scopeKey, holder, leaseId, ttlMs })

@@ -50,8 +50,8 @@ export class LeaseExpiry {
   }
 
   /**
-   * This node leads, and an entry of its term has committed. Every live lease gets a full span from now. During the wait after
-   * a takeover, the span of each lease is at least that of the wait, because the lease may have been renewed for longer.
+   * Called when this node leads and an entry of its term has committed. Every live lease gets a full span from now. During the wait after
+   * a takeover, no lease expires before the wait ends, because it may have been renewed with a longer TTL.
    */
   begin(live: readonly Lease[], now: BootMs): void {
     this.end()
@@ -70,8 +70,8 @@ export class LeaseExpiry {
   }
 
   /**
-   * Starts the span of a lease. For a node, `now` is when the grant or renewal was applied. For a legacy client it is
-   * when it was proposed, because the client was told the end of its lease and relies on it.
+   * Starts the span of a lease. For a node, `now` is when the grant or renewal was applied. For a legacy client, `now` is the time of the
+   * proposal, because the client relies on the expiry time that it received.
    */
   start(lease: Lease, now: BootMs, atLeastMs = 0): void {
     if (!this.leading) return
@@ -93,12 +93,11 @@ export class LeaseExpiry {
     return client === undefined ? expirySpanMs(ttlMs, this.driftRatio) : ttlMs
   }
 
-  /** Whether there is no lease whose expiry has to be awaited. */
   get isIdle(): boolean {
     return this.spans.size === 0
   }
 
-  /** The lease has ended. */
+  /** Stops tracking a lease that has ended. */
   forget(leaseId: LeaseId): void {
     const span = this.spans.get(leaseId)
     if (span === undefined) return
@@ -119,8 +118,8 @@ export class LeaseExpiry {
   }
 
   /**
-   * The proposal of `batch` was applied, so the next one may follow at once, or it was not accepted, so the next one
-   * follows after a pause. A batch of an earlier leadership changes nothing.
+   * Records the outcome of proposing `batch`. The next batch may follow at once after `applied`, and after a pause after `failed`. A
+   * batch from an earlier leadership is ignored.
    */
   settled(batch: ExpiryBatch, outcome: 'applied' | 'failed', now: BootMs): void {
     if (batch !== this.underWay) return

@@ -1,7 +1,6 @@
 /**
- * The commands that the façade requests on behalf of legacy clients. A client is identified by the node id that it
- * gives, not by a key: as with the older server, a client with the token may use any node id. Leases of nodes and of
- * legacy clients share one key space.
+ * The commands that the façade requests on behalf of legacy clients. A client is identified by the node id that it gives, not by a key:
+ * as with the legacy server, a client with the token may use any node id. Leases of nodes and of legacy clients share one key space.
  */
 import { z } from 'zod'
 import { isPlainData, LIMITS } from '../base/index.ts'
@@ -29,13 +28,10 @@ const join = z.object({ type: z.literal('legacy.join'), nodeId, record })
 /** Changes the fields that heartbeats may change, and joins an unknown node. Answer: as for `legacy.join`. */
 const beat = z.object({ type: z.literal('legacy.beat'), nodeId, record })
 const leave = z.object({ type: z.literal('legacy.leave'), nodeId })
-/** The node sent a wrong signature. */
+/** Lowers the trust tier of a node that sent an invalid signature. */
 const degrade = z.object({ type: z.literal('legacy.degrade'), nodeId })
 
-/**
- * Answer: the id of the message, or of an earlier one with the same key that is not acknowledged; 0 when the message
- * was taken over before.
- */
+/** Answer: the id of the message, or of an unacknowledged one with the same `dedupeKey`; 0 if the message was already imported. */
 const deliver = z.object({
   type: z.literal('mail.deliver'),
   receiver: word,
@@ -46,15 +42,12 @@ const deliver = z.object({
   senderNodeId: nodeId.optional(),
   /** The rest of the message, in the form that its readers expect. */
   content: bytes(LIMITS.mailMessageBytesMax),
-  /**
-   * Present when the message comes from the mailbox of a former hub, where it had this id. Each is taken over once,
-   * because they arrive in ascending order.
-   */
+  /** Set for a message imported from a former hub, where it had this id. Ids arrive in ascending order, so each is imported once. */
   origin: z.object({ source: text(LIMITS.idBytesMax), id: positive, createdUnixMs: unixMs }).optional(),
   /** How many messages are kept, acknowledged ones included. The oldest are removed first. */
   rowsMax: positive.max(LIMITS.mailboxRowsMax),
 })
-/** Answer: the id of the claimed message and the end of the claim; 0 when there is no message for this claimer. */
+/** Answer: the id of the claimed message and the claim's expiry time; 0 when there is no message for this claimer. */
 const claim = z.object({ type: z.literal('mail.claim'), receiver: word, claimer, ttlMs })
 const renewClaim = z.object({
   type: z.literal('mail.renew'),
@@ -65,18 +58,15 @@ const renewClaim = z.object({
 })
 const acknowledge = z.object({ type: z.literal('mail.acknowledge'), receiver: word, messageId: count })
 
-/**
- * Like `lease.grant`, but the holder is identified by its name, and gets the same lease again. Answer: the lease and
- * its end.
- */
+/** Like `lease.grant`, but the holder is a name, and a repeated request renews the same lease. Answer: the lease id and expiry time. */
 const grant = z.object({ type: z.literal('exec.grant'), scopeKey, claimer, ttlMs })
 const renew = z.object({ type: z.literal('exec.renew'), leaseId, claimer })
 const release = z.object({ type: z.literal('exec.release'), leaseId, claimer })
 
-/** Uses up something that counts only once in the whole mesh. Answer: 1 the first time, then 0. */
+/** Consumes a key that may be used only once in the whole mesh. Answer: 1 the first time, then 0. */
 const useOnce = z.object({
   type: z.literal('once.use'),
-  /** A digest when the used thing is a secret. */
+  /** For a secret, its digest. */
   key: text(LIMITS.idBytesMax),
   /** After this time the use may be forgotten. */
   untilUnixMs: unixMs,

@@ -1,6 +1,6 @@
 /**
- * Nodes that joined over HTTP, with the rules of the older server: a join replaces the record, a heartbeat changes a
- * few of its fields, and neither changes the orders of admins.
+ * Nodes that joined over HTTP, with the rules of the legacy server: a join replaces the record, a heartbeat changes a few of its fields,
+ * and neither changes the state that admins have set.
  */
 import { LIMITS } from '../base/index.ts'
 import { type Answer, accepted, refused } from './answers.ts'
@@ -46,7 +46,7 @@ export function hearLegacyNode(context: ApplyContext, command: CommandOf<'legacy
   return keep(context, known, { ...known.record, ...only(command.record, HEARTBEAT_FIELDS) })
 }
 
-/** The leases and claims of the node end by themselves. */
+/** The node's leases and claims are left to expire. */
 export function leaveLegacyNode(context: ApplyContext, { nodeId }: CommandOf<'legacy.leave'>): Answer {
   const known = context.tables.legacy.nodes.get(nodeId)
   if (known === undefined) return refused('member.unknown', { node: nodeId })
@@ -85,7 +85,7 @@ function keep({ tables, index, proposal }: ApplyContext, known: LegacyNode, reco
   return accepted(index)
 }
 
-/** Makes space by removing the node that was silent for longest, if that was long enough. */
+/** Evicts the least recently seen node, if it has been silent for `LIMITS.legacyNodeKeptMs`. */
 function makeSpace(context: ApplyContext): boolean {
   const [first, ...others] = context.tables.legacy.nodes.values()
   if (first === undefined) return true

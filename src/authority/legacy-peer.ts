@@ -8,7 +8,7 @@
  */
 import { type LogIndex, logIndex, type PeerId } from '../base/index.ts'
 
-/** The beginning of every Ed25519 peer id, and a word that base58 can represent. */
+/** The prefix of every Ed25519 peer id, followed by a marker that is valid base58. */
 const BEGIN = '12D3KooWLegacy'
 const PEER_ID_CHARS = 52
 const LEGACY_PEER = new RegExp(`^${BEGIN}x+([1-9][1-9o]*)$`)
@@ -20,7 +20,7 @@ export const legacyPeer = (since: LogIndex): PeerId =>
       .replaceAll('0', 'o')
       .padStart(PEER_ID_CHARS - BEGIN.length, 'x')) as PeerId
 
-/** The index in the id; `undefined` for a peer with a key. */
+/** The log index encoded in a legacy peer id; `undefined` for an ordinary peer. */
 export function sinceOf(peer: PeerId): LogIndex | undefined {
   const digits = LEGACY_PEER.exec(peer)?.[1]
   return digits === undefined ? undefined : logIndex(Number(digits.replaceAll('o', '0')))

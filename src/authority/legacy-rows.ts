@@ -17,12 +17,9 @@ const VERSION = z.literal(1, { error: 'another version of populi wrote it' })
 /** A node that joined over HTTP. */
 export interface LegacyNode {
   readonly nodeId: string
-  /**
-   * Index of the entry that brought the node in. It decides the node's place in the list, and `legacyPeer` makes its
-   * peer id from it.
-   */
+  /** Log index at which the node joined. It orders the node list, and the node's peer id is derived from it. */
   readonly since: LogIndex
-  /** When the node was last heard from, by the clock of the leader. */
+  /** The time of the node's last join or heartbeat, by the leader's clock. */
   readonly seenUnixMs: UnixMs
   /**
    * The node's own record, without the fields that others set: when it was last seen, and whether it is quarantined.
@@ -60,7 +57,7 @@ export interface MailMessage {
   readonly content: Uint8Array
 }
 
-/** The remains of an acknowledged message, so that a second acknowledgement is accepted too. */
+/** The tombstone of an acknowledged message, so that a repeated acknowledgement is accepted too. */
 export interface HandledMessage {
   readonly id: number
   readonly receiver: string
@@ -123,7 +120,7 @@ const packMessage = (row: MailMessage): readonly unknown[] => [
 /** The node that handles a message now. This is a separate row, so that a renewal does not write the message again. */
 export interface Claim {
   readonly nodeId: string
-  /** In the time of the mailbox; see `mailbox.ts`. */
+  /** On the mailbox's own clock; see `mailbox.ts`. */
   readonly untilMs: number
 }
 
@@ -136,7 +133,7 @@ export const claimFormat: RowFormat<Claim> = {
   decode: (value) => decode(packedClaim, value, 'record of a claim'),
 }
 
-/** The highest id that was taken over from a former hub's mailbox, by the name of the hub. */
+/** The highest message id imported from a former hub's mailbox, keyed by hub name. */
 const packedTaken = z.tuple([VERSION, positive]).transform(([, id]) => id)
 
 export const takenFormat: RowFormat<number> = {
@@ -148,7 +145,7 @@ export const takenFormat: RowFormat<number> = {
 export interface MailboxMarks {
   /** The id of the next message. */
   readonly nextId: number
-  /** The time of the mailbox when the leader's wall clock last showed `wallUnixMs`. */
+  /** The mailbox clock's reading when the leader's wall clock last showed `wallUnixMs`. */
   readonly timeMs: number
   readonly wallUnixMs: UnixMs
 }
@@ -162,7 +159,7 @@ export const marksFormat: RowFormat<MailboxMarks> = {
   decode: (value) => decode(packedMarks, value, 'marks of the mailbox'),
 }
 
-/** Something that was used up, by its key, with the time until which it must be remembered. */
+/** The time until which a consumed single-use key must be remembered. */
 const packedUse = z.tuple([VERSION, unixMs]).transform(([, untilUnixMs]) => untilUnixMs)
 
 export const usedOnceFormat: RowFormat<UnixMs> = {

@@ -1,7 +1,4 @@
-/**
- * The state that the scope keeps for legacy clients: their nodes, their messages, and the things that they used up.
- * Part of `Tables`.
- */
+/** The state that the scope keeps for legacy clients: their nodes, messages and consumed single-use keys. Part of `Tables`. */
 import type { PeerId, UnixMs } from '../base/index.ts'
 import { mayHandle } from './claim-policy.ts'
 import { legacyPeer, sinceOf } from './legacy-peer.ts'
@@ -17,7 +14,7 @@ export class LegacyState {
   readonly mailbox = new Mailbox()
   readonly usedOnce = new Table<UnixMs>('once', usedOnceFormat)
   readonly tables = [this.nodes, this.usedOnce, ...this.mailbox.tables] as const
-  /** Derived, because every lease request needs a peer id. */
+  /** Cached, because every lease request needs a peer id. */
   private readonly peers = new WeakMap<LegacyNode, PeerId>()
 
   peerOf(nodeId: string): PeerId | undefined {
@@ -65,7 +62,7 @@ export class LegacyState {
   }
 }
 
-/** The same state for code that may only read. */
+/** A read-only view of `LegacyState`. */
 export type LegacyView = Pick<LegacyState, 'nodeOf' | 'nextMessage'> & {
   readonly nodes: Pick<LegacyState['nodes'], 'get' | 'values'>
   readonly usedOnce: Pick<LegacyState['usedOnce'], 'get'>

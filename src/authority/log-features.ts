@@ -13,7 +13,7 @@ import { isAboutSchedule } from './schedule-rows.ts'
 /** The features that one version of the program knows. Tests pass their own to simulate other versions. */
 export interface LogFeatures {
   readonly known: ReadonlySet<string>
-  /** The feature that a replica must know to apply `command`; `undefined` when version 0.1 applies it alike. */
+  /** The feature that a replica must know to apply `command`; `undefined` if even version 0.1 applies it correctly. */
   readonly neededBy: (command: AuthorityCommand) => string | undefined
 }
 
@@ -31,7 +31,7 @@ export const LOG_FEATURES: LogFeatures = {
       case 'schedule.anchor':
       case 'schedule.report':
         return 'own_schedules'
-      // Add a case for each new kind of command, and for a known one whose field holds more than version 0.1 accepts.
+      // Add a case for each new kind of command, and for an existing command with field values that version 0.1 rejects.
       default:
         return isAboutSchedule(command) ? 'schedules' : undefined
     }
@@ -50,7 +50,7 @@ export function unknownFeatureIn(
   return undefined
 }
 
-/** The feature that a replica must know to apply an entry, or a kind of command that this version does not know either. */
+/** The feature that a replica must know to apply an entry. For a command that this version does not know, returns its kind. */
 export function neededByEntry(data: Uint8Array, { neededBy }: LogFeatures): string | undefined {
   try {
     return neededBy(decodeProposal(data).command)
@@ -61,6 +61,6 @@ export function neededByEntry(data: Uint8Array, { neededBy }: LogFeatures): stri
   }
 }
 
-/** The feature or kind of command that an entry was refused for because only a newer version knows it. */
+/** The unknown feature or command kind named in a `wire.unknown_type` error; `undefined` for other errors. */
 export const unknownNameIn = ({ code, details }: CodedError): string | undefined =>
   code === 'wire.unknown_type' ? String(details['got']) : undefined

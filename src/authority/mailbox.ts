@@ -32,7 +32,7 @@ export class Mailbox {
   private readonly messages = new Table<MailMessage | HandledMessage>('mail', messageFormat)
   private readonly claims = new Table<Claim>('claim', claimFormat)
   private readonly marksTable = new Table<MailboxMarks>('mailbox', marksFormat)
-  /** By the name of a former hub, the highest of its ids that was taken over. */
+  /** The highest message id imported from each former hub, keyed by hub name. */
   readonly taken = new Table<number>('hub', takenFormat)
   readonly tables = [this.messages, this.claims, this.marksTable, this.taken] as const
 
@@ -67,7 +67,7 @@ export class Mailbox {
     return this.idOfKey.get(dedupeKey)
   }
 
-  /** The size of all messages that are not acknowledged, with one more of this content. */
+  /** The total size of unacknowledged messages if a message with `content` were added. */
   bytesWith(content: Uint8Array): number {
     return this.bytes + content.length + MESSAGE_OVERHEAD_BYTES
   }
@@ -104,7 +104,7 @@ export class Mailbox {
     return lost
   }
 
-  /** Advances the time to that of an entry of the log. */
+  /** Advances the mailbox clock to the wall time of a log entry. */
   advanceTime(wallUnixMs: UnixMs): void {
     const { marks } = this
     if (wallUnixMs !== marks.wallUnixMs)
@@ -119,7 +119,7 @@ export class Mailbox {
     return { nodeId: claim.nodeId, untilUnixMs: unixMs(wallUnixMs + claim.untilMs - timeMs) }
   }
 
-  /** @param now the time of the last call of `advanceTime`. @returns the end of the claim. */
+  /** @param now the time of the last call of `advanceTime`. @returns the claim's expiry time. */
   claim(id: number, nodeId: string, ttlMs: number, now: UnixMs): UnixMs {
     this.claims.put(id, { nodeId, untilMs: this.timeAt(now) + ttlMs })
     return unixMs(now + ttlMs)

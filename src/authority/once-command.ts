@@ -3,16 +3,10 @@ import { type Answer, accepted, refused } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { CommandOf } from './commands.ts'
 
-/**
- * How many uses lie between two searches for uses that may be forgotten. The size of the table decides when to search,
- * because it is the same at every replica.
- */
+/** Expired keys are swept each time the table grows by this many. Size triggers the sweep because all replicas agree on it. */
 const SWEEP_EVERY = 256
 
-/**
- * A full table refuses new uses. (The older server forgot all uses instead, so that intercepted ones could be used
- * again.)
- */
+/** A full table refuses new keys. (The legacy server cleared the table instead, which allowed intercepted keys to be replayed.) */
 export function useOnce({ tables, proposal }: ApplyContext, command: CommandOf<'once.use'>): Answer {
   const { usedOnce } = tables.legacy
   const { key, untilUnixMs } = command

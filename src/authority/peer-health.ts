@@ -5,10 +5,10 @@
 import type { BootMs, PeerId } from '../base/index.ts'
 
 /**
- * A peer that is at most this many entries behind keeps up. The number covers the entries that are appended while one
- * heartbeat is answered, with a margin. At first, being close is not enough, because a log that has stopped close
- * behind the end would look like one that follows. The peer has caught up when it has reached the index that was the
- * end when it came close (thesis §4.2.1, the last of its rounds).
+ * The largest lag, in entries, of a peer that keeps up. It covers the entries appended during one heartbeat round trip, with a margin. A
+ * small lag alone is not enough at first, because a peer may have stalled just behind the leader. So when the peer first comes within
+ * this lag, the leader's last index becomes its goal, and it has caught up once it reaches that index (Raft thesis §4.2.1, the last
+ * round).
  */
 const BEHIND_MAX = 256
 
@@ -19,13 +19,13 @@ interface PeerSighting {
   readonly matchIndex: number | undefined
   /** The last index of the leader's log. */
   readonly lastIndex: number
-  /** Its path to the leader is longer than within a LAN. */
+  /** The peer's network path to the leader is longer than a path within a LAN. */
   readonly isFar: boolean
 }
 
 export interface Health {
   readonly isConnected: boolean
-  /** When `isConnected` took its present value. */
+  /** When `isConnected` last changed. */
   readonly connectionSince: BootMs
   /** Since when the peer has been caught up; `undefined` while it is not. */
   readonly caughtUpSince: BootMs | undefined
@@ -34,7 +34,7 @@ export interface Health {
 }
 
 interface Known extends Health {
-  /** The index that the peer has to reach; `undefined` while it is not close. */
+  /** The index that the peer must reach to be caught up; `undefined` while it is disconnected or lags by more than `BEHIND_MAX`. */
   readonly goal: number | undefined
 }
 

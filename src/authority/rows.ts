@@ -47,11 +47,11 @@ const leaseFields = z.object({
   grantedUnixMs: unixMs,
   /** How many renewals were applied. After the first one, only the holder can release the lease. */
   renewals: count,
-  /** Present when the lease was revoked: it cannot be renewed, and its key cools until the lease ends. */
+  /** Present when the lease was revoked: it cannot be renewed, and its key stays taken until the lease ends. */
   revocation: revocation.optional(),
 })
 
-/** The legacy client that has the lease: its name, and the end of the lease that it was told. */
+/** The legacy client that holds the lease: its name, and the expiry time that it received. */
 interface LeaseClient {
   readonly nodeId: string
   readonly untilUnixMs: UnixMs
@@ -75,7 +75,7 @@ const packedLease = z
     }),
   )
 
-/** Leases of legacy clients have a third version, so that those of nodes stay unchanged. */
+/** Leases of legacy clients use row version 3, so that the encoding of node leases stays unchanged. */
 const packedClientLease = z
   .tuple([z.literal(3), leaseId, scopeKey, peer, ttlMs, unixMs, count, z.string(), unixMs])
   .transform(
@@ -215,7 +215,7 @@ const invite = z.object({
   derivedKey: bytes(LIMITS.inviteKeyBytesMax),
   expiresUnixMs: unixMs,
   admits: admits.optional(),
-  /** The machine that made the invite, and alone may answer it. Present together with `admits`. */
+  /** The machine that created the invite, and the only one that may answer it. Present together with `admits`. */
   by: peer.optional(),
   /**
    * Present when the invite was used. The row is kept until the invite expires, so that a lost answer can be repeated

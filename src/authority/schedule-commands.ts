@@ -91,7 +91,7 @@ function put(context: ApplyContext, row: Schedule | undefined, command: CommandO
   return store(context, { name, versions: [version], ...unused })
 }
 
-/** Due times before a version with other times, and those during a pause, are not made up for. */
+/** Skips all due times up to now: those from before a change of the timetable, or from a pause, are not run late. */
 const fromNowOn = ({ proposal }: ApplyContext, row: Schedule): Schedule => ({
   ...row,
   doneUntilUnixMs: unixMs(Math.max(row.doneUntilUnixMs, proposal.atUnixMs)),
@@ -118,7 +118,7 @@ function withMissed(
 ): Schedule {
   const result = { state: 'missed', why } as const
   const [last, ...older] = row.ended
-  // A machine that is off for a week must not push all real runs out of the list.
+  // Merge consecutive misses, so that a machine that is off for a week does not push all real runs out of the list.
   if (last?.times !== undefined)
     return { ...row, ended: [{ ...last, dueUnixMs, result, times: last.times + times }, ...older] }
   const missed = { ...nextRun(context, row), dueUnixMs, result, times }
@@ -126,8 +126,8 @@ function withMissed(
 }
 
 /**
- * A leader that could not reach the anchor may have listed the due time as missed.
- * @returns `undefined` when the row cannot take the run.
+ * Adds a run that the anchor started by itself, and corrects a miss recorded by a leader that could not reach the anchor.
+ * @returns `undefined` when the report conflicts with the row.
  */
 export function withReport(
   row: Schedule,
@@ -150,7 +150,7 @@ export function withReport(
   return { ...next, open: { ...run, text, isCancelled: false } }
 }
 
-/** Whether the open run has started at the anchor, where it goes on without a lease. */
+/** Whether the open run has started on the anchor machine, where it continues without a lease. */
 export const isAtAnchor = ({ open: run, anchor }: Schedule): boolean =>
   run !== undefined && run.leases > 0 && anchor !== undefined && run.place?.peer === anchor
 
@@ -203,7 +203,7 @@ const withEnded = (row: Schedule, run: EndedRun): Schedule => ({
 const isLeased = (tables: Tables, { open: run }: Schedule): boolean =>
   run?.place !== undefined && tables.leaseOfKey.has(keyOfPlace(run.place))
 
-/** The answer has the number of the newest run. */
+/** The answer's id is the number of the newest run. */
 function store({ tables, events }: ApplyContext, row: Schedule): Answer {
   tables.schedules.put(row.name, row)
   events.push({ type: 'schedule-changed', name: row.name })

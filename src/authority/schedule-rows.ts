@@ -8,17 +8,17 @@ const word = text(LIMITS.idBytesMax)
 const taskId = word.transform((value) => value as TaskId)
 const why = z.string().max(LIMITS.scheduleWhyCharsMax)
 
-/** What runs when. Replicas do not read `json`, so none of them needs a clock or a table of time zones. */
+/** The signed schedule definition. Replicas do not parse `json`, so they need no clock or time zone table. */
 const signed = z.object({ json: text(LIMITS.scheduleBytesMax), signature: bytes(LIMITS.credentialBytesMax) })
 
-/** The author is the machine that asked for the entry. */
+/** The author is the machine that requested the log entry. */
 export const scheduleTextSchema = signed.extend({ author: peer })
 export type ScheduleText = z.output<typeof scheduleTextSchema>
 
 const version = z.object({ number: positive, atUnixMs: unixMs, text: scheduleTextSchema })
 export type ScheduleVersion = z.output<typeof version>
 
-/** The machine that has a run, and the task that the run is there. */
+/** The machine that a run is assigned to, and the run's task id on that machine. */
 const place = z.object({ peer, taskId })
 export type RunPlace = z.output<typeof place>
 
@@ -26,11 +26,11 @@ export const runResultSchema = z.object({
   state: z.enum(['completed', 'failed', 'cancelled', 'missed']),
   exitCode: z.int().optional(),
   signal: word.optional(),
-  /** A code of the reasons, and one of the errors. */
+  /** A code from the reason registry; `errorCode` is from the error registry. */
   reason: word.optional(),
   errorCode: word.optional(),
   why: why.optional(),
-  /** By the clock of its machine. */
+  /** Measured by the machine that executed the run. */
   tookMs: count.optional(),
 })
 export type RunResult = z.output<typeof runResultSchema>
@@ -38,18 +38,18 @@ export type RunResult = z.output<typeof runResultSchema>
 const run = z.object({
   number: positive,
   version: positive,
-  /** Absent for a run by hand. */
+  /** Absent for a manual run. */
   dueUnixMs: unixMs.optional(),
   beganUnixMs: unixMs,
   place: place.optional(),
-  /** The number of leases that it has got. Nothing of a run without any has started. */
+  /** The number of leases granted for this run. 0 means that the run has never started. */
   leases: count,
 })
 
 const openRun = run.extend({ text: scheduleTextSchema, isCancelled: z.boolean() })
 export type OpenRun = z.output<typeof openRun>
 
-/** With `times`, it stands for that many missed due times, of which it names the newest. */
+/** With `times`, the entry stands for that many missed due times, and `dueUnixMs` is the newest of them. */
 const endedRun = run.extend({ result: runResultSchema, times: positive.optional() })
 export type EndedRun = z.output<typeof endedRun>
 
@@ -60,7 +60,7 @@ const schedule = z.object({
   isPaused: z.boolean(),
   /** Every due time up to this one has begun a run, was missed, or does not count. */
   doneUntilUnixMs: unixMs,
-  /** The log may lack what another leader did before this time (ADR 0050). */
+  /** The time of the last takeover. The log may lack entries that the previous leader wrote before it (ADR 0050). */
   takenOverUnixMs: unixMs.optional(),
   /** The machine that may be running the schedule by itself (ADR 0071). */
   anchor: peer.optional(),
@@ -83,7 +83,7 @@ export const keyOfPlace = (at: RunPlace): ScopeKey => `task:${at.taskId}` as Sco
 export const isInDoubt = ({ open, takenOverUnixMs }: Schedule): boolean =>
   open !== undefined && takenOverUnixMs !== undefined && open.beganUnixMs <= takenOverUnixMs
 
-/** The newest due time that is listed with a run, or 0. */
+/** The newest due time of a listed run that was not missed, or 0. */
 export const lastDueRunOf = ({ open, ended }: Schedule): number =>
   Math.max(
     open?.dueUnixMs ?? 0,
@@ -91,30 +91,30 @@ export const lastDueRunOf = ({ open, ended }: Schedule): number =>
   )
 
 export const SCHEDULE_COMMANDS = [
-  /** `replaces`: the number of the present version, or 0 for a new schedule. `pauses`: no due time can come between this version and its pause. */
+  /** `replaces`: the current version number, or 0 for a new schedule. `pauses`: pauses in the same entry, so no run starts in between. */
   z.object({
     type: z.literal('schedule.put'),
     name,
     replaces: count,
     signed,
     pauses: z.boolean().optional(),
-    /** A version without this feature would drop a part of the settings, and run something else. */
+    /** A version of populi without this feature would drop some settings and run the task incorrectly. */
     needs: z.enum(['images', 'secrets', 'gpu_kinds']).optional(),
-    /** The new version has the same times, so those that wait stay due. */
+    /** The new version has the same timetable, so pending due times stay due. */
     keepsDue: z.literal(true).optional(),
-    /** It has other times, and these have waited in vain. */
+    /** The new version has a different timetable, so these pending due times are recorded as missed. */
     missed: z.object({ dueUnixMs: unixMs, times: positive }).optional(),
   }),
   z.object({ type: z.literal('schedule.remove'), name }),
   z.object({ type: z.literal('schedule.pause'), name, on: z.boolean() }),
-  /** Begins a run by hand. */
+  /** Starts a manual run. */
   z.object({ type: z.literal('schedule.run'), name, version: positive, signed }),
   z.object({ type: z.literal('schedule.cancel'), name }),
-  /** Grants the requester a lease for the task, if that is the open run and the requester has it. */
+  /** Grants the requester a lease for the task, if the task is the open run and is assigned to the requester. */
   z.object({ type: z.literal('schedule.lease'), name, taskId, ttlMs }),
 ] as const
 
-/** A due time of this version. */
+/** Identifies a due time of one schedule version. */
 const due = { name, version: positive, dueUnixMs: unixMs }
 /** The open run as the leader saw it when it decided. */
 const seen = { name, run: positive, leases: count }
@@ -126,7 +126,7 @@ export const SCHEDULE_STEPS = [
   z.object({ type: z.literal('schedule.move'), ...seen, place }),
   z.object({ type: z.literal('schedule.end'), ...seen, result: runResultSchema }),
   z.object({ type: z.literal('schedule.anchor'), name, peer: peer.optional() }),
-  /** A run that the anchor has begun by itself. Without a result, it becomes the open run. */
+  /** Reports a run that the anchor machine started without the leader. With no result, it becomes the open run. */
   z.object({
     type: z.literal('schedule.report'),
     ...due,

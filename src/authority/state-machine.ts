@@ -144,7 +144,6 @@ export class AuthorityStateMachine {
     return this.tables.records()
   }
 
-  /** The same state in another object. */
   copy(): AuthorityStateMachine {
     const records = new Map(this.tables.records())
     return new AuthorityStateMachine({ appliedIndex: this.applied, records }, this.knows)
@@ -157,18 +156,18 @@ export class AuthorityStateMachine {
     return copy.snapshot()
   }
 
-  /** Changes this state in the same way, outside of any log. It must not be that of a running replica. */
+  /** Applies a takeover to this state directly, outside any log. Never call this on the state of a running replica. */
   beginTakeover(index: LogIndex, wait: TakeoverWait | undefined, now: UnixMs): void {
     if (wait !== undefined) beginTakeoverWait(this.tables, index, wait)
     recordTakeover(this.tables, now)
   }
 
-  /** Present while the leader that took over waits for leases that it does not know. */
+  /** Present while the leader that took over waits for the expiry of leases that its log may lack. */
   get takeoverWait(): Lease | undefined {
     return takeoverWaitIn(this.tables)
   }
 
-  /** @throws CodedError `wire.unknown_type` when the state of a snapshot uses what this version does not know. */
+  /** @throws CodedError `wire.unknown_type` when a snapshot uses a feature that this version does not know. */
   check(records: ReadonlyMap<string, Uint8Array>): void {
     const feature = unknownFeatureIn(records, this.knows)
     if (feature !== undefined) throw new CodedError('wire.unknown_type', { what: 'feature', got: feature })
@@ -238,7 +237,7 @@ export class AuthorityStateMachine {
     return this.tables.roster.get(peer)
   }
 
-  /** The present state. A snapshot replaces it by another object. */
+  /** The current state for legacy clients. Installing a snapshot replaces the object. */
   get legacy(): LegacyView {
     return this.tables.legacy
   }

@@ -18,7 +18,7 @@ export interface TakeoverWait {
   readonly grantedUnixMs: UnixMs
 }
 
-/** A legacy client may choose any key for its own leases. */
+/** The key alone does not identify the wait, because a legacy client may choose any key for its own leases. */
 export const isTakeoverWait = ({ scopeKey, client }: Lease): boolean =>
   scopeKey === KEY && client === undefined
 

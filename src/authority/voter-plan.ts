@@ -19,7 +19,7 @@ export type MachineKind = 'desktop' | 'laptop' | 'outdated' | 'other'
 
 export interface CandidateView extends Health {
   readonly peer: PeerId
-  /** The node id, for sentences. */
+  /** The node id, for use in messages. */
   readonly name: string
   readonly policy: VoterPolicy
   /** A witness votes but never executes tasks. Its owner set it up for that, so its policy counts as `always`. */

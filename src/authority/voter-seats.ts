@@ -25,7 +25,7 @@ export function oddAtMost(count: number): number {
   return most % 2 === 1 ? most : Math.max(0, most - 1)
 }
 
-/** The number of voters out of these machines when laptops come last. */
+/** How many of these machines vote when laptops rank last. */
 export function seatsWithLaptopsLast(machines: readonly Machine[]): number {
   const others = machines.filter((machine) => !isLaptop(machine)).length
   return oddAtMost(others === 2 ? Math.min(machines.length, 3) : others)

@@ -1,6 +1,4 @@
-/**
- * The sentence that tells the owner how many machines vote, how many of them may be away, and what would improve that.
- */
+/** The status sentence that says how many machines vote, how many of them may be offline, and what would improve that. */
 import type { MachineKind, VoterPolicy } from './voter-plan.ts'
 import { isDesktop, isLaptop, isOutdated, seatsWithLaptopsLast } from './voter-seats.ts'
 

@@ -1,4 +1,4 @@
-/** Cores and memory, as a task reserves them and a worker gives them out. Placement and the worker count by the same rules (ADR 0082). */
+/** Cores and memory, as a task reserves them and a worker allocates them. Placement and the worker count by the same rules (ADR 0082). */
 
 import type { Resources } from './resources.ts'
 
@@ -9,7 +9,7 @@ export interface Amount {
 
 export const NO_AMOUNT: Amount = { cores: 0, memoryMib: 0 }
 
-/** Ten times 0.1 cores must fit into one. */
+/** Floating-point tolerance: ten reservations of 0.1 cores must fit into one core. */
 const ROUNDING = 1e-6
 
 /** `undefined` for a task that reserves nothing. */
@@ -23,12 +23,12 @@ export const plus = (one: Amount, other: Amount, times = 1): Amount => ({
 
 export const minus = (one: Amount, other: Amount): Amount => plus(one, other, -1)
 
-/** The first resource that lacks, or `undefined` when the need fits. A part that is not needed never lacks, even if `free` is negative. */
+/** The first insufficient resource, or `undefined` if `need` fits. A resource that is not needed always fits, even if `free` is negative. */
 export function lackOf(need: Amount, free: Amount): 'cores' | 'memory' | undefined {
   if (need.cores > 0 && need.cores > free.cores + ROUNDING) return 'cores'
   return need.memoryMib > 0 && need.memoryMib > free.memoryMib + ROUNDING ? 'memory' : undefined
 }
 
-/** The reasons of a worker that has enough cores and memory for a task, but not now. */
+/** Whether the reason means that the worker has enough cores and memory in total, but they are currently reserved. */
 export const isShortage = (reason: string | undefined): reason is 'cores_taken' | 'memory_taken' =>
   reason === 'cores_taken' || reason === 'memory_taken'

@@ -20,7 +20,7 @@ const DECODE_OPTIONS = {
   rejectDuplicateMapKeys: true,
 } as const
 
-/** The head of the largest map whose number of entries fits into that one byte. */
+/** The largest one-byte CBOR map header. */
 const SHORT_MAP_MAX = 0xb7
 
 const ENCODE_OPTIONS = { ignoreUndefinedProperties: true } as const
@@ -43,7 +43,7 @@ export function encode(value: unknown, readings: Readings = 1): Uint8Array {
     : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
-/** Like `encode`, in parts. If the field `bytes` is large, it is the last part, and not a copy. */
+/** Like `encode`, but returns chunks. A large `bytes` field becomes the last chunk, without being copied. */
 export function encodeSharing(message: object): readonly Uint8Array[] {
   const bytes = 'bytes' in message ? message.bytes : undefined
   if (!(bytes instanceof Uint8Array) || bytes.length < BULK_BYTES_MIN) return [encode(message)]

@@ -1,8 +1,5 @@
 // biome-ignore-all lint/style/noRestrictedGlobals: no decision depends on it, and it is loaded only in processes that need it.
-/**
- * Runs V8's garbage collector now. The flag `--expose-gc` of Node.js would offer the same, but a process that is started with it ignores the compiled
- * code that Node.js brings, and starts later.
- */
+/** Runs V8's garbage collector now. Starting Node.js with `--expose-gc` would also work, but that disables its built-in code cache and slows down startup. */
 let own: typeof globalThis.gc
 
 export function collectGarbage(how: NodeJS.GCOptions): void {
@@ -11,7 +8,7 @@ export function collectGarbage(how: NodeJS.GCOptions): void {
   collect?.(how)
 }
 
-/** A context that is made while the flag is set has the function. */
+/** A VM context that is created while `--expose-gc` is set has the `gc` function. */
 function exposed(): typeof globalThis.gc {
   const { setFlagsFromString } = process.getBuiltinModule('node:v8')
   setFlagsFromString('--expose-gc')

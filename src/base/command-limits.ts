@@ -19,14 +19,14 @@ export const isLimitBlocker = (code: string | undefined): code is LimitBlocker =
 export const hasLimits = ({ max_memory_mib, max_cores }: Resources = {}): boolean =>
   max_memory_mib !== undefined || max_cores !== undefined
 
-/** @param blockers as the machine reports them. A version that knows no limits reports nothing. */
+/** @param blockers as the machine reports them; absent if its version does not support limits. */
 export function limitObjections(
   resources: Resources = {},
   blockers: readonly string[] = ['limits_need_update'],
 ): readonly LimitBlocker[] {
-  // The container engine enforces them, or the task fails before its start.
+  // The container engine enforces the limits, or the task fails before it starts.
   if (resources.image !== undefined) return []
-  // If a newer version reports an unknown blocker, its worker refuses the tasks that it concerns.
+  // Unknown blockers from a newer version are ignored here; that worker itself refuses the affected tasks.
   return blockers
     .filter(isLimitBlocker)
     .filter((code) => BLOCKERS[code].some((limit) => resources[limit] !== undefined))

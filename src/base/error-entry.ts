@@ -1,10 +1,10 @@
 export interface ErrorEntry {
-  /** Tells what happened. `{name}` is replaced by the detail of that name. */
+  /** Says what happened. `{name}` is replaced by the detail of that name. */
   readonly sentence: string
   readonly httpStatus: number
   /** Exit code of the CLI: 2 wrong use, 3 not found, 4 refused, 5 unavailable (try again), 6 damaged data, 1 any other failure. A command that cannot be started gives 126 or 127, as in a shell. */
   readonly exitCode: number
-  /** Tells what the reader can do, with the next command to type where there is one. */
+  /** Says what the user can do, with the next command to run if there is one. */
   readonly hint: string
 }
 

@@ -22,7 +22,7 @@ export const EVENT_KINDS = {
     'Signed orders of administrators: quarantine, maintenance, freeze, retire, expel. `node` is the node that the order is about. `reason` is the kind of order, or tells why it was refused. `detail` names the node that gave it.',
 } as const
 
-/** Each phrase follows the name of `node`. In an event without `node` it is about this node. */
+/** Each phrase is printed after the name of the event's `node`, or describes this node if the event has none. */
 export const EVENT_TYPES = {
   'node:started': 'has started',
   'node:stopping': 'was told to stop',

@@ -19,7 +19,7 @@ const WORDS: Readonly<Record<string, string>> = {
   EDEADLK: EVICTED,
 }
 
-/** Tells why a file cannot be read or written: in words, or with the code of the system if it is a rare one. */
+/** Describes a file system error in words, or returns the errno code for a rare one. */
 export function describeFileError(cause: unknown): string {
   const code = cause instanceof Error && 'code' in cause ? String(cause.code) : String(cause)
   return WORDS[code] ?? code

@@ -1,4 +1,4 @@
-/** Tells the requests of this machine from those that a proxy has delivered to loopback. */
+/** Distinguishes local requests from requests that a reverse proxy has forwarded to loopback. */
 
 /** Reverse proxies add one of these. `tailscale serve` adds the last three. */
 const PROXY_HEADERS = [
@@ -17,5 +17,5 @@ export const isForwarded = (headers: Readonly<Record<string, unknown>>): boolean
 const LOCAL_HOST =
   /^(([\w.-]+\.)?localhost\.?|[\w.-]+\.internal\.?|127(\.\d{1,3}){3}|0\.0\.0\.0|\[::1?\])(:\d+)?$/i
 
-/** Whether the header `Host` has a name under which only this machine reaches itself. */
+/** Whether a `Host` header has a name that reaches this machine only from the machine itself. */
 export const isLocalHost = (host: string): boolean => LOCAL_HOST.test(host)

@@ -51,7 +51,10 @@ export const LIMITS = {
   leaseTtlMsMax: 3_600_000,
   /** TTL of the first lease of a task, until its worker renews it a quarter of a second after the start. If the worker is lost before that, the task waits this long. Half of this time must be enough for a router to reconnect. */
   firstLeaseTtlMsMax: 30_000,
-  /** How long a bound task whose deadline has passed waits for a worker that is out of reach, before it fails. It is enough to reconnect, because the worker may have a result from before the deadline. */
+  /**
+   * How long a bound task past its deadline waits for an unreachable worker before it fails. This leaves time to reconnect, because the
+   * worker may have a result from before the deadline.
+   */
   overdueWorkerMsMax: 10_000,
   /** Earlier attempts of one task whose late output and files can be fetched. Beyond this the oldest is forgotten, and its worker deletes its files when they are due. */
   earlierAttemptsMax: 32,
@@ -91,9 +94,9 @@ export const LIMITS = {
   writtenFileBytesMax: MiB,
   /** Levels of tables and lists in a TOML file, whose settings have four. A deeper file is refused. */
   tomlDepthMax: 32,
-  /** Places that are tried to find the line of a key for an error: two for each schedule. After that, the error names the line of the table. */
+  /** Occurrences of a TOML key that are tried to find its line for an error: two for each schedule. After that, the error names the line of the table. */
   keyOccurrencesTriedMax: 400,
-  /** The log of `populi up --detach`: weeks of a usual node. Above the limit, `node.log` becomes `node.log.old`, whose lines are deleted. So both take twice as much. */
+  /** The log of `populi up --detach`: weeks of a usual node. Above the limit, `node.log` replaces `node.log.old`, so the two files take up to twice this size. */
   detachedLogBytesMax: 8 * MiB,
   /** Time that an ending process waits for a slow reader of its log. After it, the last lines are lost. */
   logFlushMsMax: 1000,
@@ -146,9 +149,9 @@ export const LIMITS = {
   overviewEndedMax: 5,
   /** How long the overview shows a task that has ended: a person who was away for some minutes still finds it. */
   overviewEndedMsMax: 900_000,
-  /** Waiting tasks for which the overview says what each machine lacks. Judging one costs about 10 µs for each machine. `populi explain` says it for all others. */
+  /** Waiting tasks for which the overview says what each machine lacks. That costs about 10 µs per task and machine. `populi explain` covers all other tasks. */
   overviewExplainedMax: 20,
-  /** Machines that the overview names for a waiting task: those that lack least. */
+  /** Machines that the overview names for a waiting task: those closest to meeting its requirements. */
   overviewPlacesMax: 3,
   /** Lines of output that `populi top` keeps of a task, to scroll back in. `populi logs` has all of them. */
   topLinesMax: 2000,
@@ -182,7 +185,7 @@ export const LIMITS = {
   // node configuration
   /** The clock rates of healthy machines differ by less than 0.1 %. With a bound above a tenth, a lease would leave no time for ending its task. */
   driftRatioMax: 0.1,
-  /** Time for which a boot clock counts as unreliable after it has disagreed with the others. It outlasts the time between two nights. */
+  /** How long a boot clock counts as unreliable after it has disagreed with other machines' clocks: long enough to last from one night to the next. */
   clockFaultKeptMs: 48 * 3_600_000,
 
   // membership
@@ -196,7 +199,7 @@ export const LIMITS = {
   labelsMax: 32,
   /** Names in `[paths]` of a node, or names that a task asks for. They must fit into the node's record beside its labels. More are refused. */
   pathsMax: 24,
-  /** One of these names. A longer one is refused. */
+  /** Length of a name in `[paths]`. A longer one is refused. */
   pathNameCharsMax: 32,
   /** Length of a label: two or three words. A longer one is refused with `input.invalid`. */
   labelCharsMax: 64,
@@ -222,11 +225,11 @@ export const LIMITS = {
 
   /** Rows, ids or records in one message of anti-entropy. Even 400 records of 2 KiB would fit into a message between peers. */
   syncRowsMax: 256,
-  /** Members that one gossip message can report as suspect: about 3 KiB. The next message takes the others. */
+  /** Nodes that one gossip message can report as suspect: about 3 KiB. The next message takes the others. */
   accusationsMax: 32,
   /** Fields that one change can remove from a node record, which has about 50 fields. */
   recordFieldsMax: 128,
-  /** The longest time that a member can get to answer a probe that another node asked for. */
+  /** The longest timeout of an indirect probe, which a node makes on behalf of another. */
   probeMsMax: 30_000,
   /** Probes that a node makes for others at a time: enough for 32 neighbours that each suspect 32 of theirs. Above the limit, it refuses at once with a nack. */
   relaysMax: 1024,
@@ -308,9 +311,9 @@ export const LIMITS = {
   inviteTextCharsMax: 65_536,
   /** After a line without a complete invite, `populi join -` waits this long for the next line. Pasted text arrives at once. */
   inviteRestMsMax: 1000,
-  /** A shorter time is not enough to carry the invite to another machine. */
+  /** The shortest lifetime of an invite. Less is not enough to carry it to another machine. */
   inviteTtlMsMin: 1000,
-  /** One week, because anybody who has an open invite can join. */
+  /** The longest lifetime of an invite: one week, because anybody who has an open invite can join. */
   inviteTtlMsMax: 7 * 24 * 3_600_000,
   /** Ten years, the lifetime of a machine, because credentials are not renewed. */
   credentialValidityMs: 10 * 365 * 24 * 3_600_000,

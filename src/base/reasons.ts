@@ -23,7 +23,7 @@ const DELEGATE =
 const SWITCHED_OFF = '`populi switch` on that node says what turns it off'
 
 export const REASONS = {
-  // The older orchestrator already used these codes, so they are kept letter by letter.
+  // The legacy orchestrator already used these codes, so their spelling must not change.
   local_queue_default: reason('the task runs where it was submitted', NOTHING_TO_DO),
   populi_remote_lease_hold: reason(
     'the node is the best one for the task and runs it under a lease',
@@ -38,7 +38,7 @@ export const REASONS = {
     '`populi explain` shows how much memory must be freed, and where',
   ),
 
-  // Why the rules of the mesh keep a task from a node.
+  // Why the rules of the mesh exclude a node for a task.
   remote_execute_disabled: reason(
     'remote execution is off on the node where the task was submitted',
     SWITCHED_OFF,
@@ -194,7 +194,7 @@ export const REASONS = {
     'submit it without `--on` to allow every node',
   ),
 
-  // Why the kind of work keeps a task from a node (docs/reference/work-types.md).
+  // Why the work type of a task excludes a node (docs/reference/work-types.md).
   work_type_gated: reason(
     'this kind of work may use the connection to the node only when `placement.openGates` is on',
     'switch `placement.openGates` on at the node where the task was submitted',
@@ -344,7 +344,7 @@ export const REASONS = {
     'name this node with `--on` to run the task there',
   ),
 
-  // Why a GPU is kept from new tasks.
+  // Why a GPU gets no new tasks.
   gpu_not_quiet: reason(
     'a GPU of the node still runs processes of a task that has ended, according to its driver',
     RESTART_DRIVER,

@@ -13,15 +13,15 @@ export const IMAGE_NAME = /^[A-Za-z0-9[][\w.:/@[\]-]*$/
 
 export const GPU_KINDS = ['nvidia', 'amd'] as const
 export type GpuKind = (typeof GPU_KINDS)[number]
-/** `any`: one of the kinds, and the same for all GPUs of the task. */
+/** `any`: either kind, but the same for all GPUs of the task. */
 export const GPU_KIND_CHOICES = [...GPU_KINDS, 'any'] as const
 
 const neededSchema = z.object({
   /** GPUs that only this task may use. Without any, it sees no GPU. */
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
-  /** Workers read a missing kind as `nvidia`, as older versions mean it. A submitter writes `amd` if its mesh has no other kind. */
+  /** Workers default to `nvidia`, as older versions do. A submitter sets `amd` if its mesh has only AMD GPUs. */
   gpu_kind: z.enum(GPU_KIND_CHOICES).optional(),
-  /** Free memory that each of its GPUs must have, in MiB. */
+  /** Free memory that each GPU of the task must have, in MiB. */
   min_vram_mib: z.number().int().positive().optional(),
   /** Cores that the machine must have, whether or not they are free. */
   cpus: z.number().int().positive().optional(),
@@ -31,15 +31,15 @@ const neededSchema = z.object({
   memory_mib: z.int().positive().max(LIMITS.commandMemoryMibMax).optional(),
   /** Labels that the node must have, all of them. */
   labels: z.array(z.string().min(1).max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly().optional(),
-  /** Names that the node must have in its `[paths]`. Only these are replaced in the command. Version 0.1 tells of none, so it gets no such task. */
+  /** Names that the node must have in its `[paths]`. Only these are replaced in the command. Version 0.1 reports no paths, so it gets no such task. */
   paths: z.array(z.string().min(1).max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().optional(),
-  /** The command runs in a container of this image. Older workers tell of no container engine, so they get no such task. */
+  /** The command runs in a container of this image. Older workers report no container engine, so they get no such task. */
   image: z.string().regex(IMAGE_NAME).max(LIMITS.imageNameCharsMax).optional(),
   min_driver: version.optional(),
   min_cuda: version.optional(),
-  /** All of its GPUs must be connected by NVLink. */
+  /** All GPUs of the task must be connected by NVLink. */
   same_nvlink: z.boolean().optional(),
-  /** Its GPUs may be shared with other tasks that also set this. */
+  /** The task's GPUs may be shared with other tasks that also set this. */
   share_gpu: z.boolean().optional(),
   /** The kernel ends a command whose processes together need more memory than this, in MiB. */
   max_memory_mib: z.int().min(LIMITS.commandMemoryMibMin).max(LIMITS.commandMemoryMibMax).optional(),
@@ -55,7 +55,7 @@ const neededSchema = z.object({
 })
 export type Resources = Readonly<z.output<typeof neededSchema>>
 
-/** Requirements about GPUs without a number of GPUs ask for one GPU. */
+/** A GPU requirement without `gpus` implies one GPU. */
 export const resourcesSchema = neededSchema.transform((needed): Resources => {
   const { gpus, gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu } = needed
   const aboutGpus = [gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu]
@@ -89,13 +89,13 @@ export const demandSchema = z.object({
   workType: z.enum(Object.keys(WORK_TYPES) as WorkType[]).optional(),
   /** The waiting task with the highest priority starts first. The default is `LIMITS.taskPriorityDefault`. */
   priority: z.number().int().min(0).max(LIMITS.taskPriorityMax).optional(),
-  /** Waiting tasks of different sessions take turns. All tasks without a session belong to the same one. */
+  /** Waiting tasks of different sessions are started round-robin. All tasks without a session count as one session. */
   session: z.string().min(1).max(LIMITS.sessionCharsMax).optional(),
-  /** What the task means for the unfinished tasks of its session. The default is `parallel`. */
+  /** How the task is queued relative to the unfinished tasks of its session. The default is `parallel`. */
   queue: z.enum(QUEUE_MODES).optional(),
   /** The task fails if no node has capacity now, instead of waiting. */
   noWait: z.boolean().optional(),
-  /** The caller runs what the task answers, so no machine with the role worker may get it. Only the submitter reads this. */
+  /** The task's result can run code in the caller, so machines with the role worker are excluded. Only the submitter reads this. */
   adminsOnly: z.boolean().optional(),
 })
 export type Demand = Readonly<z.output<typeof demandSchema>>

@@ -1,6 +1,6 @@
 /**
- * Secrets of the node: its tokens and keys, under their names in the older contract and under our own. A command may
- * come from another machine, and must not be able to act as the node.
+ * The variables that hold the node's tokens and keys, under their legacy and current names. A command may come from another machine, and
+ * must not be able to act as the node.
  */
 const SECRET = /^(VOX_MESH|VOX_ORCHESTRATOR|POPULI)_(.*_)?(TOKEN|SECRET|KEY|PASSWORD|PASSPHRASE|INVITE)$/
 

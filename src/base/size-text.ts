@@ -1,4 +1,4 @@
-/** The units of disks and file managers. */
+/** Decimal units, as disk vendors and file managers use them. */
 export const SIZE_UNITS = ['kB', 'MB', 'GB', 'TB'] as const
 
 /** Such as `412 MB` or `3.1 GB`. */

@@ -12,7 +12,7 @@ const MARK_BYTES = Buffer.from(MARK)
 /** How many decoders of version 0.1 read a value, including the last one. */
 export type Readings = 0 | 1 | 2
 
-/** A quick check for such a text, which rules out nearly every message. */
+/** A quick check for U+FEFF anywhere in the bytes, which rules out nearly every message. */
 export const mayHoldMarks = (bytes: Uint8Array): boolean =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(MARK_BYTES)
 

@@ -24,6 +24,6 @@ export function checkArguments(argv: readonly string[], bytesOf: () => Buffer | 
   }
 }
 
-/** Writes other bytes as escapes, such as `M\\xfcller.txt`. */
+/** Escapes bytes outside printable ASCII, as in `M\\xfcller.txt`. */
 const visible = (word: string): string =>
   word.replace(/[^\x20-\x7e]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`)

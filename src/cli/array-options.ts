@@ -71,17 +71,17 @@ function placeholderWarning(kind: string, argv: readonly string[]): string | und
 const given = (options: Readonly<Record<string, unknown>>): readonly string[] =>
   Object.keys(options).filter((name) => options[name] !== undefined)
 
-/** @throws CodedError `input.invalid` when one of the others was given. */
+/** @throws CodedError `task.options_clash` when any option in `others` was given. */
 export function refuseBeside(option: string, others: Readonly<Record<string, unknown>>): void {
   const [other] = given(others)
   if (other !== undefined) throw new CodedError('task.options_clash', { option, other })
 }
 
-/** A machine that is only busy runs the command in its turn. */
+/** Reasons that only mean that a machine is busy. Such a machine is included, and runs the command once it is free. */
 const BUSY =
   /^(cores_taken|memory_taken|worker_full|reserved_for_earlier|gpu_(leased|serving|memory_taken|foreign_use))$/
 
-/** Names the machines that are left out. @throws CodedError `task.nowhere` */
+/** The machines that can run an `--everywhere` command. Prints why each other machine is left out. @throws CodedError `task.nowhere` */
 async function lendingMachines(
   cli: Cli,
   request: RunRequest,

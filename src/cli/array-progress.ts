@@ -8,7 +8,7 @@ import { duration } from './render/time.ts'
 
 const POLL_MS = 500
 const BAR_CELLS = 20
-/** The rate of the newest ends tells the time left, because machines come and go. Long members need a longer window. */
+/** The time left is estimated from recent completions, because machines come and go. `ends` widens the window for slow array members. */
 const WINDOW = { ms: 60_000, ends: 50 }
 const CLEAR = '\r\x1b[K'
 
@@ -16,7 +16,7 @@ type Counts = NonNullable<TaskView['array']>
 
 export class ArrayProgress {
   private readonly cli: Cli
-  /** The moments at which more members had ended. */
+  /** One sample for each change in the number of ended array members. */
   private readonly samples: { readonly atMs: number; readonly ended: number }[] = []
   private isShown = false
   private isOver = false
@@ -30,7 +30,7 @@ export class ArrayProgress {
     const { client, io, json } = this.cli
     if (json || !io.stderr.isTerminal) return
     for (let arrays = ids; arrays.length > 0 && !this.isOver; await io.pause(POLL_MS)) {
-      // The command itself reports a node that does not answer.
+      // Errors are ignored here, because the calling command reports an unresponsive node.
       const tasks = await Promise.all(arrays.map((id) => client.task(id))).catch(() => undefined)
       if (tasks === undefined) continue
       arrays = tasks.flatMap(({ taskId, array }) => (array === undefined ? [] : taskId))

@@ -1,10 +1,10 @@
 /** Opens a link in the browser of this machine's desktop. */
 import { spawn } from 'node:child_process'
 
-/** An opener that fails does so at once. One that starts the browser itself may run until the browser is closed. */
+/** `xdg-open` fails quickly if it fails at all. If it starts the browser itself, it may run until the browser is closed. */
 const FAILS_WITHIN_MS = 1500
 
-/** @returns whether a browser seems to have taken it. */
+/** @returns whether a browser seems to have opened the link. */
 export function openInBrowser(link: string): Promise<boolean> {
   return new Promise((resolve) => {
     setTimeout(resolve, FAILS_WITHIN_MS, true)

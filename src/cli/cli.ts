@@ -137,7 +137,7 @@ export function buildProgram(
   return program
 }
 
-/** Scripts call `run` in loops, and declaring all commands takes a tenth of its time. Its errors name options of `submit`. */
+/** Scripts call `run` in loops, and declaring all commands would take a tenth of its time. `submit` is needed because errors of `run` name its options. */
 const FOR_RUN = [addRun, addSubmit]
 
 const callsRun = ([first, , third]: readonly string[]): boolean =>

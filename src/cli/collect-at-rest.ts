@@ -8,19 +8,19 @@ import { collectGarbage } from '../base/index.ts'
 const POLL_MS = 30_000
 /** The node counts as idle if its event loop was busy for less than this part of the time. A collection blocks it for about 0.1 s. */
 const BUSY_PART_MAX = 0.1
-/** A collection must be worth at least this much. Even an idle node produces 1 MiB of garbage per minute. */
+/** Collect only after RSS has grown by this much. Even an idle node produces 1 MiB of garbage per minute. */
 const WORTH_BYTES = 6 * 1024 ** 2
 /** Polls between two collections: four minutes, so that their cost does not matter. */
 const POLLS_BETWEEN = 8
 
 interface Memory {
-  /** The busy part of the time since the last call, from 0 to 1. */
+  /** Event loop utilization since the last call, from 0 to 1. */
   busyPart(): number
   rssBytes(): number
   collect(): void
 }
 
-/** @returns a function that the caller calls every `POLL_MS`. Its first call in an idle node always collects, to free the memory of the start. */
+/** @returns a function to call every `POLL_MS`. Its first call in an idle node always collects, to free the garbage from startup. */
 export function collectorAtRest(memory: Memory): () => void {
   let afterLast = Number.NEGATIVE_INFINITY
   let polls = POLLS_BETWEEN

@@ -24,7 +24,7 @@ const LINE_FEED = 0x0a
 
 type Printed = Extract<RunEvent, { type: 'output' }>
 
-/** The state of one call of the program. */
+/** The state of one CLI invocation. */
 export class Cli {
   readonly io: CliIo
   readonly deps: CliDeps
@@ -42,7 +42,7 @@ export class Cli {
   isLineOpen = false
   /** The options that a `populi.project.toml` has set. Errors name them, because the person may not remember that file. */
   project: string | undefined
-  /** For calls that follow something until the program ends. It never aborts, because a signal ends the program itself. */
+  /** An `AbortSignal` for calls that stream until the program exits. It never aborts, because an OS signal ends the whole process. */
   readonly untilEnd = new AbortController().signal
 
   constructor(io: CliIo, deps: CliDeps, features: readonly CliFeature[]) {
@@ -60,7 +60,7 @@ export class Cli {
     return this.deps.connect(this.dataDir, calls)
   }
 
-  /** The id of the task that a person has named. @param ends the command ends or deletes something. */
+  /** Resolves the task id or name that the user entered. @param ends whether the command cancels or deletes something. */
   async task(typed: string, ends = false): Promise<TaskId> {
     const find = this.features.find(({ findTask }) => findTask)?.findTask
     return (await find?.(this, typed, ends)) ?? taskId(typed)
@@ -157,11 +157,11 @@ export interface CliFeature extends SettingsOwner, TaskOptionsOwner {
   readonly commands?: readonly ((cli: Cli, program: Command) => void)[]
   /** Finds a task by a name or the beginning of its id. @returns `undefined` to take the word as a whole id. */
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
-  /** `populi attach`: the running tasks of all machines, or `undefined` when they cannot be asked for. */
+  /** `populi attach`: the running tasks of all machines, or `undefined` when they cannot be fetched. */
   tasksOfMesh?(cli: Cli): Promise<readonly TaskView[] | undefined>
   /** `populi attach`: wakes a machine that is asleep, and returns when it answers. */
   wake?(cli: Cli, node: string): Promise<void>
-  /** `populi explain` with a word that is no task id. @returns whether the feature has answered. */
+  /** `populi explain` with an argument that is not a task id. @returns whether the feature has handled it. */
   explain?(cli: Cli, name: string): Promise<boolean>
   /** `populi nodes`: the tasks that run in the mesh. */
   runningTasks?(cli: Cli): Promise<readonly { readonly node: string | undefined; readonly name: string }[]>
@@ -169,6 +169,6 @@ export interface CliFeature extends SettingsOwner, TaskOptionsOwner {
   stopsWith?(cli: Cli, node: string): Promise<readonly { readonly message: string }[]>
   /** `populi up` and `populi lend on`: permissions that the node will need and lacks, as lines for people. */
   adviseOwner?(cli: Cli, lends: boolean): Promise<readonly string[]>
-  /** `populi expel`: what ends with these machines, as fields of `--json` and as text. */
+  /** `populi expel`: what stops when these machines are expelled, as fields of `--json` and as text. */
   endsWith?(cli: Cli, nodes: readonly string[]): Promise<{ readonly fields: object; readonly text: string }>
 }

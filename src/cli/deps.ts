@@ -31,7 +31,7 @@ export interface CliDeps {
   readonly checkOwnInvite: typeof checkOwnInvite
   /** @throws CodedError `store.absent`, `node.left`, `node.ended`, `store.…` */
   readMembership(dataDir: string): Promise<EnrolledNode & { readonly isFounder: boolean }>
-  /** Keeps settings in `populi.toml` while no node runs. @returns their keys. @throws CodedError `config.…` */
+  /** Saves settings to `populi.toml` while no node runs. @returns their keys. @throws CodedError `config.…` */
   keepSettings(dataDir: string, settings: ConfigFlags): Promise<readonly string[]>
   /** @throws CodedError `store.exists`, `input.invalid` */
   init(options: NewNode): Promise<EnrolledNode>
@@ -45,7 +45,7 @@ export interface CliDeps {
   lendAtRest(options: { dataDir: string; on: boolean | undefined }): Promise<LendView>
   /** `populi switch` while no node runs. @throws CodedError `store.absent`, `config.…`, `switch.…` */
   switchAtRest(dataDir: string, request: SwitchRequest): Promise<SwitchesView>
-  /** Moves the data of a stopped node away; `undefined` when there are none. @throws CodedError `store.write_failed`, `store.other_account` */
+  /** Archives the data directory of a stopped node; `undefined` when it has no data. @throws CodedError `store.write_failed`, `store.other_account` */
   archiveDataDir(dataDir: string): Promise<ArchivedFolder | undefined>
   /** A client for the node that uses `dataDir`. It connects at each call, so creating it never fails. The audit log names `agent` as the caller. */
   connect<Of extends Calls>(dataDir: string, calls: Of, silenceMsMax?: number, agent?: string): Client<Of>

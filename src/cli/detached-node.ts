@@ -40,8 +40,8 @@ export async function startDetached(
 }
 
 /**
- * Keeps the log within its limit, if standard error is the file that `startDetached` opened. Both processes have it
- * open for appending, so the next line after the cut is at its new end.
+ * Rotates the log by copy and truncate, if standard error is the file that `startDetached` opened. The file is open in append mode, so
+ * writes continue at its new end.
  */
 export function boundLog(dataDir: string): void {
   const path = logOf(dataDir)

@@ -36,7 +36,7 @@ export async function readLines(io: CliIo, typed: string): Promise<readonly stri
       got: lines.length,
       max: LIMITS.arrayMembersMax,
     })
-  // The line is also a variable, whose name takes some of that.
+  // The line is also passed as an environment variable, so 64 bytes are reserved for the variable's name.
   const long = lines.find((line) => Buffer.byteLength(line) > LIMITS.argumentBytesMax - 64)
   if (long !== undefined)
     throw invalid(
@@ -46,7 +46,7 @@ export async function readLines(io: CliIo, typed: string): Promise<readonly stri
 }
 
 function linesOf(name: string, bytes: Buffer): readonly string[] {
-  // UTF-16 ends with NUL too, and is known by its byte-order mark or by its last line end.
+  // UTF-16 text also ends with NUL. It is recognized by its byte order mark or its last line ending.
   const isNulSeparated =
     bytes.at(-1) === 0 &&
     bytes.length > 1 &&
@@ -82,14 +82,14 @@ const INTERPRETERS: readonly (readonly [program: RegExp, option: RegExp])[] = [
 ]
 
 /**
- * A line inside a script would be run as code, unless the script is only `{}`, which asks for just that. The script of a shell
- * gets the line as `$1`, and as `$0` like with `xargs`.
+ * Refuses placeholders inside an inline script, where the line would run as code, unless the whole script is `{}`. A shell script gets
+ * the line as `$1`, and as `$0` like with `xargs`.
  * @throws CodedError `task.line_in_script`
  */
 export function commandForLines(argv: readonly string[]): readonly string[] {
   for (const [program, option] of INTERPRETERS) {
     const at = argv.findIndex((word) => program.test(basename(word)))
-    // After the name of a script file or a module, the options are those of that program.
+    // Options after a script file or module name belong to that script, not to the interpreter.
     const isOwn = (word: string, place: number): boolean =>
       word.startsWith('-') || (program === SHELL && /^-\w*o$/.test(argv[place - 1] ?? ''))
     const place = at < 0 ? -1 : argv.findIndex((word, later) => later > at && !isOwn(word, later))

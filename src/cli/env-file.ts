@@ -1,12 +1,12 @@
 /**
- * Reads the text of an env file. It takes what dotenv, Docker Compose and a shell read alike. Where they differ, the line is
- * refused, because a wrong token shows only hours later, as a refused login. No message has any text of the file.
+ * Parses an env file. It accepts the syntax on which dotenv, Docker Compose and a shell agree. Where they differ, the line is refused,
+ * because a wrong token shows only hours later, as a refused login. Errors never quote the file.
  */
 import { CodedError } from '../base/index.ts'
 
 const NAME = /^[ \t]*(?:export[ \t]+)?([A-Za-z_]\w*)[ \t]*=/
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '"': '"', '\\': '\\', $: '$' }
-/** A shell and Compose put the value of another variable here, and Docker does not. */
+/** A variable reference, which a shell and Compose expand but Docker does not. */
 const REFERENCE = /\$[{(A-Za-z_]/
 const QUOTED = { "'": /^'([^']*)'/, '"': /^"((?:[^"\\]|\\.)*)"/s } as const
 const EXPANDS =

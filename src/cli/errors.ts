@@ -47,7 +47,7 @@ function projectLine({ io, project }: Cli, { code, exitCode }: CodedError): stri
   return `  ${paintFor(io, io.stderr)('dim', 'project:')} ${printable(project)}\n`
 }
 
-/** Without the option, the command in a hint would act on another mesh. */
+/** Without `--profile`, the command in a hint would act on another mesh. */
 function profileLine({ io, profile }: Cli, { code, hint }: CodedError): string {
   if (profile === undefined || !hint.includes('`populi ')) return ''
   const others = code === 'store.absent' ? '; `populi profiles` lists the existing ones' : ''
@@ -71,7 +71,7 @@ export async function reportUsage(
   // For a call without a command, commander has already printed the help.
   if (thrown.code === 'commander.help') return EXIT_USAGE
   const guessed = thrown.code === 'commander.unknownCommand' ? guessedLines(program) : []
-  // The arguments of a guessed command, as in `ssh attic top`, name no command.
+  // Do not mistake an argument of the unknown command for a command, such as `top` in `ssh attic top`.
   const refused = guessed.length > 0 ? wordsOf(descend(program, program.args)[0]) : argv
   const path = commandPath(program, refused)
   const sentence = thrown.message.replace(/^error: /, '')
@@ -118,7 +118,7 @@ function meantBy(sentence: string, command: Command): string | undefined {
   return typed.startsWith('--') ? nearest(typed, options) : undefined
 }
 
-/** The command lines that may be meant by the unknown command which `program` has just refused, such as `kill 42`. */
+/** Suggests command lines for the unknown command that `program` has just refused, such as `kill 42`. */
 function guessedLines(program: Command): readonly string[] {
   const [parent, [typed = '', ...args]] = descend(program, program.args)
   const { dataDir, profile } = program.opts<MeshOptions>()

@@ -20,7 +20,7 @@ type End = Pick<TaskView, 'state' | 'reason' | 'exitCode' | 'signal' | 'errorCod
  * is not done.
  */
 export function exitCodeOf({ state, reason, exitCode, signal, errorCode, folder }: End): number {
-  // The command has done its work, but a script that needs the results must not go on.
+  // A completed task whose results were not downloaded exits non-zero, so that a script that needs them stops.
   const ofMembers = folder?.unfetched?.expected ? 'net.peer_unreachable' : undefined
   const missing = folder?.home?.state === 'waiting' ? folder.home.error?.code : ofMembers
   if (state === 'completed' && missing !== undefined)

@@ -19,7 +19,7 @@ export interface FolderOptions {
   readonly projectFolder?: {
     readonly path: string
     readonly setup: Setup | undefined
-    /** Paths of `with` in that file which do not exist yet. */
+    /** Paths in the project file's `with` that do not exist yet. */
     readonly unmade: readonly string[]
   }
 }

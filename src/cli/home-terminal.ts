@@ -1,10 +1,10 @@
-/** The window in which a person sees the terminal of a command elsewhere. */
+/** The local terminal, which shows the terminal of a remote command. */
 import { openSync } from 'node:fs'
 import { isatty, ReadStream } from 'node:tty'
 import type { WindowSize } from '../node/control/index.ts'
 
 const STREAMS = ['stdin', 'stdout', 'stderr'] as const
-/** A program that was cut off cannot switch back itself what it had changed. */
+/** Resets the terminal modes that an interrupted program had no chance to restore. */
 const IN_ORDER = [
   '\x1b[?47l', // the normal screen
   '\x1b7\x1b[r\x1b8', // all lines scroll; this moves the cursor, so its place is kept
@@ -20,15 +20,15 @@ export interface HomeTerminal {
   readonly streams: readonly (typeof STREAMS)[number][]
   readonly size: WindowSize
   onResized(handler: (size: WindowSize) => void): void
-  /** From now on, each key is passed on as it is typed, and output as it comes. */
+  /** Switches to raw mode, so that keys and output pass through immediately. */
   pass(): Promise<PassedTerminal>
 }
 
-/** The terminal while it belongs to a command elsewhere. */
+/** The local terminal while it is attached to a remote command. */
 export interface PassedTerminal {
-  /** The keys that are typed while standard input comes from a pipe or a file. */
+  /** Keystrokes from `/dev/tty`, when standard input is a pipe or a file. */
   readonly keys?: AsyncIterable<Uint8Array>
-  /** @param isCutOff whether the command had no chance to leave the terminal in order. */
+  /** @param isCutOff whether the command ended without a chance to restore the terminal modes. */
   restore(isCutOff: boolean): void
 }
 
@@ -59,7 +59,7 @@ export function homeTerminal(): HomeTerminal {
   }
 }
 
-/** @returns the terminal of this process, from which `less` and others read keys, too; `undefined` without one. */
+/** @returns a descriptor of the controlling terminal, from which programs like `less` also read keys; `undefined` without one. */
 function openKeyboard(): number | undefined {
   try {
     return openSync('/dev/tty', 'r')

@@ -16,7 +16,7 @@ export interface CliIo {
   readonly env: Readonly<Record<string, string | undefined>>
   /** The current folder, which is needed only for relative paths. @throws CodedError `input.no_folder` when it was deleted. */
   readonly cwd: string
-  /** The number of the account that runs this process; `undefined` on systems that do not number accounts. */
+  /** The effective user id of this process; `undefined` on systems without user ids. */
   readonly account: number | undefined
   /** The raw command line of this process, with a NUL after each word. */
   commandLine(): Buffer | undefined
@@ -24,7 +24,7 @@ export interface CliIo {
   readonly terminal: HomeTerminal
   /** See `processInput`. */
   passedInput(isTyped: boolean): Promise<PassedInput | undefined>
-  /** Whether data that a pipe or a redirection has brought waits on standard input. It stays there. */
+  /** Whether piped or redirected data is waiting on standard input. The data is not consumed. */
   hasUnreadInput(): Promise<boolean>
   /** Whether a person can type answers on standard input. */
   readonly isStdinTerminal: boolean
@@ -32,7 +32,7 @@ export interface CliIo {
   readonly stderr: Sink
   interfaces(): readonly OwnInterface[]
   hasBattery(): boolean
-  /** @returns whether a browser seems to have taken the link. */
+  /** @returns whether a browser seems to have opened the link. */
   openInBrowser(link: string): Promise<boolean>
   /** Wall clock, milliseconds since 1970. */
   now(): number
@@ -80,7 +80,7 @@ export function processIo(): ProcessIo {
     },
     account: process.geteuid?.(),
     commandLine: () => ownArgumentBytes(),
-    // Node.js changes the modes of the input when this is first read, and other programs may share it.
+    // Lazy, because the first access to `process.stdin` changes the modes of a descriptor that other programs may share.
     get stdin() {
       return process.stdin
     },
@@ -111,7 +111,7 @@ export function processIo(): ProcessIo {
     end: (exitCode) => {
       if (caught !== undefined && exitCode === exitCodeOfSignal(caught.signal))
         process.kill(process.pid, caught.signal)
-      // In a container, the signal does not end the first process.
+      // As PID 1 in a container, the process survives the signal.
       process.exit(exitCode)
     },
   }

@@ -1,9 +1,9 @@
-/** Fits the advice of an error to the data directory of the command, so that it works when it is typed as printed. */
+/** Adapts the hint of an error to the current data directory, so that the suggested command works as printed. */
 import { CodedError, commandLine } from '../base/index.ts'
 import type { Cli } from './command.ts'
 import { isOutOfMesh } from './setup/membership.ts'
 
-/** The hints of these errors advise `up` or `down` for the node of this machine. Other hints mean other machines, too. */
+/** The hints of these errors suggest commands for the local node. Other hints may refer to other machines. */
 const ABOUT_THIS_NODE =
   /^(store\.|node\.(not_running|stopping|named)$|(control|agent)\.older_node$|task\.(groups_off|array_goes_on)$|enrol\.(no_address|expelled)$)/
 
@@ -18,7 +18,7 @@ export async function withLocalAdvice(cli: Cli, error: CodedError): Promise<Code
       ? await cli.deps.readMembership(cli.dataDir).catch((thrown: unknown) => thrown)
       : undefined
   if (isOutOfMesh(found)) return CodedError.fromShape({ ...found.toShape(), code }, details)
-  // `reportError` has a line of its own for a profile.
+  // `reportError` prints a separate line about `--profile`.
   if (cli.profile !== undefined || cli.meshWords.length === 0) return error
   const hint = error.hint.replace(COMMAND, (whole, words: string) =>
     /--(data-dir|profile)/.test(words) ? whole : `\`populi ${words} ${commandLine(cli.meshWords)}\``,

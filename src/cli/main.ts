@@ -1,7 +1,7 @@
 #!/usr/bin/env -S MALLOC_MMAP_THRESHOLD_=1048576 MALLOC_TRIM_THRESHOLD_=131072 node --max-semi-space-size=16 --
 /**
- * The entry point for the shell. It has no static imports and uses only old syntax, so that a Node.js that is too old for
- * the program can still say so. Without `--` in the first line, Node.js takes `--env-file` from among the arguments.
+ * The entry point for the shell. It has no static imports and uses only old syntax, so that it can report a Node.js that is too old.
+ * Without `--` in the shebang line, Node.js would take `--env-file` as its own option.
  */
 const NEEDED = [22, 18] as const
 
@@ -16,7 +16,7 @@ if (major > NEEDED[0] || (major === NEEDED[0] && minor >= NEEDED[1])) {
   )
 }
 
-/** The next start takes the compiled code from the user's cache folder. Without one, the program only starts more slowly. */
+/** Enables the compile cache in the user's cache folder. Without such a folder, startup is only slower. */
 function keepCompiledCode(): void {
   const { env } = process
   const cache = env['XDG_CACHE_HOME'] || (env['HOME'] && `${env['HOME']}/.cache`)

@@ -1,4 +1,4 @@
-/** After an update, the command line is newer than the node until that is restarted. An older version drops the fields that it does not know. */
+/** After an update, the CLI is newer than the running node until the node restarts. An older node ignores request fields that it does not know. */
 
 import { CodedError } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
@@ -10,7 +10,7 @@ type NewerOptions = Readonly<Record<string, unknown>>
 
 const statuses = new WeakMap<Cli, ReturnType<Cli['client']['status']>>()
 
-/** The node is asked once, because its answer takes seconds while the mesh has no leader. */
+/** The status is cached, because the node takes seconds to answer while the mesh has no leader. */
 export async function isOlderNode(cli: Cli, than: '0.2' | '0.3' | '0.4'): Promise<boolean> {
   const status = statuses.get(cli) ?? cli.client.status()
   statuses.set(cli, status)

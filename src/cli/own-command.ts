@@ -1,4 +1,4 @@
-/** Lets the tasks of a node call `populi` where the node's `PATH` has none, as after an installation into another folder. */
+/** Lets tasks call `populi` when it is not on the node's `PATH`, as after an installation into another folder. */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { commandLine } from '../base/index.ts'
@@ -6,7 +6,7 @@ import { runningProgram } from './service/program.ts'
 
 /**
  * Call this before the node starts, because its commands inherit `env`.
- * @returns a function that writes the command. Call it when the node has accepted the data directory.
+ * @returns a function that writes the wrapper script, to be called once the node has accepted the data directory.
  */
 export function addOwnCommand(dataDir: string, env: NodeJS.ProcessEnv): () => void {
   const path = env['PATH'] ?? '/bin:/usr/bin'
@@ -20,7 +20,7 @@ export function addOwnCommand(dataDir: string, env: NodeJS.ProcessEnv): () => vo
       const script = `#!/bin/sh\nexec ${commandLine(runningProgram().argv)} "$@"\n`
       writeFileSync(join(folder, 'populi'), script, { mode: 0o700 })
     } catch {
-      // A node on a full disk has to start. Only tasks that call `populi` fail then.
+      // The node must start even on a full disk. Only tasks that call `populi` fail then.
     }
   }
 }

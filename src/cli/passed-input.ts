@@ -1,18 +1,18 @@
 /**
- * Standard input on its way to a command on another machine. The first 16 KiB stay here until the command has read them. A command that has read
- * that much gets the rest as a stream, and then nothing is left here, as with `ssh`.
+ * Forwards standard input to a remote command. The first 16 KiB are only peeked at, and consumed once the command has read them. After
+ * that, the rest is streamed and fully consumed, as with `ssh`.
  */
 
 import { assert, LIMITS } from '../base/index.ts'
 import type { WaitingInput } from '../os/index.ts'
 
-/** A silent pipe is peeked at this often. Waiting for it in a thread would keep this process from ending. */
+/** The longest interval between polls of an empty pipe. A blocking read in a thread would keep this process from exiting. */
 const POLL_MS_MAX = 50
 
 export interface PassedInput {
   /** The input in order. It can be read once. */
   readonly pieces: AsyncIterable<Uint8Array>
-  /** The command has read this many bytes in all, so they are taken here. */
+  /** Consumes local input up to the total number of bytes that the command has read. */
   read(bytes: number): void
 }
 
@@ -57,7 +57,7 @@ export class PeekedInput implements PassedInput {
       if (piece.length === 0) return
       this.shownBytes += piece.length
       this.allTaken = Promise.withResolvers()
-      // Told at once, because most input is small and its reader waits for the end.
+      // Signal the end of input at once, because most input is small and its reader waits for EOF.
       const isLast = waiting.isAll(piece.length)
       yield piece
       if (isLast) return

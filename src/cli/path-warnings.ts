@@ -1,11 +1,11 @@
-/** Tells a person when `@photos` in a command will stay as it is, although it looks like a named path. */
+/** Warns when `@photos` in a command looks like a named path but will not be replaced. */
 import { pathNameIn, pathVariable } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 
 const MENTION = /(?<=^|[\s"'=,:<>(])@([\w-]+)(?![\w.-])/g
 
-/** @param schedule its name, if the command is in `mesh.toml`. */
+/** @param schedule the name of the schedule in `mesh.toml` that contains the command, if any. */
 export async function sayUnreplaced(
   cli: Cli,
   { argv, env, demand }: Pick<RunRequest, 'argv' | 'env' | 'demand'>,

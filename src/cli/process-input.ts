@@ -13,8 +13,8 @@ const isNullDevice = (stat: Stats): boolean =>
   stat.isCharacterDevice() && stat.rdev === statSync('/dev/null', { throwIfNoEntry: false })?.rdev
 
 /**
- * @param isTyped whether the user wants to type the input. Otherwise a terminal passes nothing.
- * @returns `undefined` when there is nothing to pass.
+ * @param isTyped whether the user asked for interactive input. Otherwise stdin is not forwarded when it is a terminal.
+ * @returns `undefined` when there is no input to forward.
  */
 export async function processInput(isTyped: boolean): Promise<PassedInput | undefined> {
   const stat = statOf(STDIN)

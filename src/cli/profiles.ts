@@ -9,7 +9,7 @@ import { dataDirectory, usualDataDirectory } from './options.ts'
 const DEFAULT_PROFILE = 'default'
 export const DEV_PROFILE = 'dev'
 
-/** Without dots, which the names of folders have that were archived. */
+/** Dots are not allowed, because the names of archived folders contain them. */
 const NAME = wordKind('up to 40 letters, digits, hyphens and underscores, such as fleet', (text) =>
   /^[\p{L}\p{N}][\p{L}\p{M}\p{N}_-]{0,39}$/u.test(text) ? text.toLowerCase() : new Refused(),
 )
@@ -24,13 +24,13 @@ interface Profile {
   readonly dataDir: string
 }
 
-/** Beside the usual data directory, because that one is moved away when the machine leaves its mesh. */
+/** Profiles are stored next to the default data directory, not inside it, because leaving a mesh moves that directory. */
 const profilesFolder = (io: CliIo): string => `${usualDataDirectory(io)}-profiles`
 
 /** A folder named `.populi` is never uploaded with a task. */
 export const devDataDirectory = (project: string): string => join(project, '.populi', DEV_PROFILE)
 
-/** Options win over variables. @throws CodedError `input.invalid`, `profile.no_dev` */
+/** Command-line options override environment variables. @throws CodedError `input.invalid`, `profile.no_dev` */
 export function chosenMesh(typed: MeshOptions, io: CliIo): MeshOptions & { readonly dataDir: string } {
   const isTyped = Boolean(typed.dataDir) || typed.profile !== undefined
   const set = { dataDir: io.env['POPULI_DATA_DIR'], profile: io.env['POPULI_PROFILE'] || undefined }
@@ -59,7 +59,7 @@ function folderOf(profile: string, io: CliIo): string | undefined {
   return profile === DEV_PROFILE ? attempt(() => devAround(io.cwd, io)) : join(profilesFolder(io), profile)
 }
 
-/** The node of another account, for example in /tmp, must not get the commands of this one. */
+/** Searches upwards for a dev data directory that this account owns. Commands must not go to another user's node, such as one in /tmp. */
 function devAround(folder: string, io: CliIo): string | undefined {
   const dataDir = devDataDirectory(folder)
   const found = attempt(() => lstatSync(dataDir))
@@ -67,7 +67,7 @@ function devAround(folder: string, io: CliIo): string | undefined {
   return dirname(folder) === folder ? undefined : devAround(dirname(folder), io)
 }
 
-/** A folder that is missing or closed has no profile. */
+/** Ignores errors: a missing or unreadable folder has no profile. */
 function attempt<Found>(read: () => Found): Found | undefined {
   try {
     return read()
@@ -76,15 +76,15 @@ function attempt<Found>(read: () => Found): Found | undefined {
   }
 }
 
-/** Every command that is not listed here counts as one that changes something. */
+/** The read-only commands. All others are assumed to change state. */
 const ONLY_LOOKING: ReadonlySet<string> = new Set([
   ...['status', 'top', 'doctor', 'nodes', 'leases', 'tasks', 'task', 'explain', 'logs', 'wait', 'events'],
   ...['audit', 'reactions', 'schedules', 'list', 'show', 'orders', 'check', 'profiles', 'depends', 'version'],
 ])
 
 /**
- * The line with which a command says in which mesh it acts. The usual mistake is a forgotten `--profile`, so the default mesh is
- * named too as soon as there is another one.
+ * The notice that names the mesh on which a command acts. Users often forget `--profile`, so the default mesh is named too if other
+ * profiles exist.
  * @param verb the last word of the command's name.
  */
 export function meshNotice(verb: string, { profile, dataDir }: MeshOptions, io: CliIo): string | undefined {

@@ -1,4 +1,4 @@
-/** The program of the shell. Only the commands that need the node load its code, so that the others start fast. */
+/** Wires up and runs the CLI. The node's code is loaded only by commands that need it, so that the others start fast. */
 
 import { readFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
@@ -13,12 +13,12 @@ import { addOwnCommand } from './own-command.ts'
 import { supervised } from './service/supervised.ts'
 import { serviceOfThisMachine } from './service/this-machine.ts'
 
-/** Time in which a started node has run most of its code once. */
+/** Warm-up time, after which a node has run most of its code once. */
 const SETTLED_MS = 10_000
 
 function settle(): void {
   flushCompileCache()
-  // Under load, V8 would otherwise mark the heap all the time. Compiled code is valid only for the flags with which it was written.
+  // Without this flag, V8 marks the heap constantly under load. It is set after the flush, because cached code is valid only for the flags it was written with.
   process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=100')
 }
 
@@ -39,7 +39,7 @@ const deps: CliDeps = {
     const node = await supervised(() => startNode({ ...options, features: FEATURES }), process.env)
     writeOwnCommand()
     collectAtRest()
-    // Node.js writes the cache when the process ends, and a node may be killed.
+    // Flush the compile cache early: Node.js writes it only on exit, and the node may be killed.
     setTimeout(settle, SETTLED_MS).unref()
     return node
   },

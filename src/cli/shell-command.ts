@@ -5,14 +5,14 @@ import { commandLine } from '../base/index.ts'
 const FOR_SHELLS =
   /^(?:[A-Za-z_]\w*=|~|\$|(?:cd|export|source|\.|alias|ulimit|umask|eval|exec|set|unset|if|for|while)$)/
 
-/** A space alone proves nothing, because the path of a program can have one. */
+/** Matches a whole command line. A space alone is not enough, because a program's path can contain one. */
 const SURELY_A_LINE = /^[^/]*\s|\s[-/|&;<>]/
 
 /** A command line in quotes arrives as the name of a single program. */
 export const mayNeedShell = ([program = '', ...rest]: readonly string[]): boolean =>
   FOR_SHELLS.test(program) || (rest.length === 0 && /\s/.test(program))
 
-/** Whether the command cannot start on any machine. */
+/** Whether the command certainly needs a shell, and so cannot start on any machine. */
 export const needsShell = ([program = '', ...rest]: readonly string[]): boolean =>
   FOR_SHELLS.test(program) || (rest.length === 0 && SURELY_A_LINE.test(program))
 

@@ -1,4 +1,4 @@
-/** Makes flags of the table of task options, and a request of their values. */
+/** Builds CLI flags from the table of task options, and a run request from their values. */
 
 import { type Command, Option } from 'commander'
 import { CodedError, LIMITS, needsNvidia, unixMs } from '../base/index.ts'
@@ -24,7 +24,7 @@ export interface TaskFlags extends ArrayOptions, FolderOptions, VariableOptions 
   readonly machines?: number
   readonly image?: string
   readonly path?: readonly string[]
-  /** As typed, because its meaning depends on the current time. */
+  /** Left unparsed, because its meaning depends on the current time. */
   readonly deadline?: string
 }
 

@@ -1,4 +1,4 @@
-/** A command on another machine, with the window of this terminal. */
+/** Runs a command on another machine, attached to the local terminal. */
 import { CodedError, type TaskId, toCodedError } from '../base/index.ts'
 import type { LogEvent, RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
@@ -11,16 +11,16 @@ import { type Escape, KeptKeys, typedKeys } from './typed-keys.ts'
 
 type Asked = Omit<RunRequest, 'cwd' | 'timeoutMs'> & Partial<Pick<RunRequest, 'cwd' | 'timeoutMs'>>
 
-/** A window that is opened again shows this much earlier output. */
+/** How much earlier output is replayed when reattaching. */
 const SHOWN_BYTES = 8192
-/** The node of this machine stops, or has stopped. */
+/** Error codes that mean that the local node is stopping or has stopped. */
 const IS_AWAY: ReadonlySet<string> = new Set([
   'control.interrupted',
   'net.disconnected',
   'node.not_running',
   'node.stopping',
 ])
-/** Between two tries to reach the node of this machine. */
+/** Delay between attempts to reach the local node. */
 const RETRY_MS = 1000
 
 /** @returns the exit code. @throws CodedError `input.invalid` without a terminal */
@@ -44,7 +44,7 @@ export async function runOnTerminal(cli: Cli, asked: Asked, quiet = false): Prom
     return window.isLeftOpen && session.task !== undefined ? await tellOpen(cli, session.task) : exitCode
   } catch (thrown) {
     if (!IS_AWAY.has(toCodedError(thrown).code) || session.task === undefined) throw thrown
-    // The node of this machine is being restarted, and the terminal goes on.
+    // The local node is restarting. The remote terminal survives that, so reattach to it.
     window.keys?.release()
     return await show(cli, session.task, window, session.shownBytes)
   } finally {
@@ -52,7 +52,7 @@ export async function runOnTerminal(cli: Cli, asked: Asked, quiet = false): Prom
   }
 }
 
-/** Shows a terminal that is open already. @returns the exit code. */
+/** Attaches to the terminal of a running task. @returns the exit code. */
 export async function attachTerminal(cli: Cli, task: TaskId): Promise<number> {
   const window = await Window.open(cli)
   try {
@@ -62,7 +62,7 @@ export async function attachTerminal(cli: Cli, task: TaskId): Promise<number> {
   }
 }
 
-/** @param shownBytes output that is in the window already. The node of this machine is being restarted, and is waited for. */
+/** @param shownBytes how much output was already shown. If given, the local node is restarting and the call retries until it is back. */
 async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number): Promise<number> {
   const { client, io } = cli
   const left = new AbortController()
@@ -79,7 +79,7 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
   for (;;) {
     try {
       const { columns, rows } = io.terminal.size
-      // Programs that fill the screen draw it again when its size changes.
+      // Resize twice to make full-screen programs redraw.
       await client.window(task, { columns, rows: Math.max(1, rows - 1) })
       await client.window(task, { columns, rows })
       if (window.keys !== undefined) client.keys(task, window.keys).catch(() => undefined)
@@ -107,7 +107,7 @@ async function tellOpen(cli: Cli, task: TaskId): Promise<number> {
   return 0
 }
 
-/** The terminal of this program while it belongs to a command elsewhere. */
+/** The local terminal while it is attached to a remote command. */
 class Window {
   readonly keys: KeptKeys | undefined
   /** Standard input that does not come from the terminal. */
@@ -141,7 +141,7 @@ class Window {
     return new Window(await io.passedInput(true), streams.includes('stdin'), await io.terminal.pass())
   }
 
-  /** Puts the terminal in order, once. */
+  /** Restores the terminal's settings. Idempotent. */
   close(isCutOff: boolean): void {
     this.terminal?.restore(isCutOff)
     this.terminal = undefined
@@ -149,5 +149,5 @@ class Window {
 }
 
 async function* nothing(): AsyncGenerator<Uint8Array> {
-  // Its end is all that the command reads.
+  // Yields nothing, so the command reads EOF at once.
 }

@@ -1,6 +1,6 @@
 /**
- * The keys of a terminal. At the beginning of a line, `~.` ends the program there and `~d` leaves it open, similar to `ssh`, because no other
- * key is for this program.
+ * Forwards keystrokes to a remote terminal. As in `ssh`, only escapes at the start of a line are handled locally: `~.` ends the remote
+ * program and `~d` detaches from it.
  */
 
 const [TILDE, DOT, D, LF, CR] = Buffer.from('~.d\n\r')
@@ -17,7 +17,7 @@ export async function* typedKeys(
     const keys: number[] = []
     for (const key of piece) {
       if (isHeld && (key === DOT || key === D)) return leave(key === DOT ? 'end' : 'leave-open')
-      // The second of two tildes is the one that counts.
+      // `~~` sends a single tilde.
       if (isHeld && key !== TILDE && TILDE !== undefined) keys.push(TILDE)
       const isEscape: boolean = !isHeld && isLineStart && key === TILDE
       if (!isEscape) keys.push(key)
@@ -28,12 +28,10 @@ export async function* typedKeys(
   }
 }
 
-/**
- * Keys that wait for the node. They are read again when the connection to it was lost, and each goes to the reader that began last.
- */
+/** Buffers keystrokes across reconnections to the node. Each keystroke goes to the most recent reader. */
 export class KeptKeys implements AsyncIterable<Uint8Array> {
   private readonly pieces: AsyncIterator<Uint8Array>
-  /** Taken from the keyboard, and not by the newest reader yet. */
+  /** A keyboard read that the most recent reader has not consumed yet. */
   private next: Promise<IteratorResult<Uint8Array>> | undefined
   private reader = 0
 
@@ -41,7 +39,7 @@ export class KeptKeys implements AsyncIterable<Uint8Array> {
     this.pieces = pieces[Symbol.asyncIterator]()
   }
 
-  /** The reader is gone. Keys that are typed from now on wait for the next one. */
+  /** Detaches the current reader. Later keystrokes are kept for the next reader. */
   release(): void {
     this.reader += 1
   }

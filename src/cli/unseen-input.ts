@@ -10,8 +10,8 @@ const CANCELS = ['\x03', '\x04']
 const ERASES_ALL = '\x15'
 
 /**
- * Standard input stays open for further questions.
- * @param severalLines refuses a pasted text of several lines, of which otherwise only the first would count.
+ * Leaves stdin open for further prompts.
+ * @param severalLines builds the error for a multi-line paste. Without it, only the first line is used.
  * @throws CodedError `operation.cancelled`
  */
 export async function askUnseen(

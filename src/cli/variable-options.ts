@@ -1,4 +1,4 @@
-/** `--env`, `--env-file` and `--secret`. Only the values of `--env NAME=VALUE` are no secrets. */
+/** `--env`, `--env-file` and `--secret`. All values are treated as secrets, except those of `--env NAME=VALUE`. */
 
 import { isAbsolute, relative } from 'node:path'
 import type { Command } from 'commander'
@@ -19,13 +19,13 @@ interface Layer {
 }
 
 export interface VariableOptions extends Layer {
-  /** Those of the project file, which the typed ones override. */
+  /** The project file's variables, which the command line overrides. */
   readonly projectVariables?: Layer
 }
 
 type Variables = Pick<RunRequest, 'env' | 'secrets' | 'secretValues'>
 
-/** Without a source, the value is no secret. Without a value, the node takes it from its store. */
+/** A variable with a `source` is a secret. If `value` is missing, the node reads it from its secret store. */
 interface Variable {
   readonly value?: string
   readonly source?: string
@@ -45,7 +45,7 @@ export function addRetryVariableOptions(command: Command): Command {
     )
 }
 
-/** The variables whose values were typed. */
+/** The variables given as `--env NAME=VALUE`. */
 export const plainVariables = ({ env = {} }: Layer): Record<string, string> =>
   Object.fromEntries(Object.entries(env).flatMap(([name, value]) => (value === null ? [] : [[name, value]])))
 
@@ -80,7 +80,7 @@ export async function withVariables<Request extends Pick<RunRequest, 'folder'>>(
 }
 
 /**
- * The values for `populi retry`: the typed ones, and otherwise those from where the task had them.
+ * The secret values for `populi retry`: from the command line, or else from the task's original sources.
  * @throws as `variablesOf`, and CodedError `input.invalid`
  */
 export async function secretsAgain(
@@ -89,7 +89,7 @@ export async function secretsAgain(
   options: VariableOptions,
 ): Promise<Pick<RunRequest, 'secretValues'>> {
   const values = new Map(await typedSecrets(cli, taskId, options))
-  // Only a record of this machine may say which variables and files are read here.
+  // Only a local task record is trusted to name the variables and files to read on this machine.
   const { secrets = {} } = (await cli.client.tasks()).find((one) => one.taskId === taskId) ?? {}
   const open = Object.entries(secrets).filter(([name]) => !values.has(name))
   for (const [source, named] of Map.groupBy(open, ([, from]) => from)) {
@@ -116,12 +116,12 @@ async function typedSecrets(cli: Cli, taskId: TaskId, options: VariableOptions):
   return Object.entries(secretValues).filter(([name]) => Object.hasOwn(secrets, name))
 }
 
-/** Later layers win, and within one `--env` wins over `--secret`, and that over files. */
+/** Later layers override earlier ones. Within a layer, the precedence is `--env`, then `--secret`, then files. */
 async function collect(io: CliIo, layers: readonly Layer[]): Promise<ReadonlyMap<string, Variable>> {
   const all = new Map<string, Variable>()
   for (const { envFile = [], secret = [], env = {} } of layers) {
     for (const path of envFile.map((file) => absolutePath(io, file))) {
-      // A retry cannot read a pipe again, and would wait for the terminal at `/dev/stdin`.
+      // Pipes are not recorded as a source: a retry cannot reread them, and would block on the terminal at `/dev/stdin`.
       const source = /^\/(dev\/(stdin$|fd\/)|proc\/)/.test(path) ? '' : path
       const values = await readEnvFile(path)
       // A password manager that fails leaves an empty file or pipe.
@@ -135,7 +135,7 @@ async function collect(io: CliIo, layers: readonly Layer[]): Promise<ReadonlyMap
   return all
 }
 
-/** `--env $TOKEN` gives a value in place of a name, and most tokens have small letters. */
+/** Detects `--env $TOKEN`, which passes a secret in place of a name. Most tokens contain lowercase letters. */
 const mayBeValue = (name: string): boolean => /[a-z]/.test(name)
 
 function fromShell({ env }: CliIo, name: string): string {
@@ -147,7 +147,7 @@ function fromShell({ env }: CliIo, name: string): string {
 }
 
 async function readEnvFile(path: string): Promise<ReadonlyMap<string, string>> {
-  // Most commands run without such a file.
+  // Loaded lazily, because most commands have no env file.
   const { readTextFile } = await import('../node/text-files/index.ts')
   try {
     return parseEnvFile(path, readTextFile(path, LIMITS.envFileBytesMax))

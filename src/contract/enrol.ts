@@ -40,17 +40,17 @@ export const enrolRequestSchema = z.object({
   scopeId: id<ScopeId>(scopeId, 'expected a scope id'),
   /** The peer id of the joining machine, from its new key. */
   peerId: id<PeerId>(peerId, 'expected an Ed25519 peer id'),
-  /** The node id that it asks for. */
+  /** The node id that the joining machine requests. */
   nodeId: id<NodeId>(nodeId, 'expected a node id'),
-  /** Makes each request unique, and also the key that encrypts its answer. */
+  /** Makes both the request and the encryption key of its response unique. */
   nonce: bytesText(32),
-  /** Multiaddrs on which it will listen. The list may be empty. */
+  /** Multiaddrs on which the joining machine will listen. May be empty. */
   addresses: z.array(z.string().max(LIMITS.addressBytesMax).regex(MULTIADDR)).max(LIMITS.addressesMax),
   /** HMAC-SHA256 of all fields above with the key of the invite. It proves that the machine knows the secret. */
   proof: bytesText(32),
   /** Ed25519 signature of the same fields with the peer key. It proves that the machine holds this key. */
   keyProof: bytesText(64),
-  /** Features that the version of the joining machine knows. Version 0.1 sends none, and its proofs do not cover them. */
+  /** Features that the joining machine supports. Version 0.1 sends none, and its proofs do not cover them. */
   features: z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.featuresMax).optional(),
 })
 export type EnrolRequest = z.output<typeof enrolRequestSchema>

@@ -3,21 +3,21 @@
  * contains its own length, so its end does not have to be guessed.
  */
 
-/** Bytes of the length, which is before the content. */
+/** Size of the length prefix. */
 export const INVITE_LENGTH_BYTES = 2
-/** Bytes of the checksum, which is after the content. */
+/** Size of the trailing checksum. */
 export const INVITE_CHECKSUM_BYTES = 4
 
-/** White space, invisible characters, and marks of quotes and code. None of them can be part of an invite. */
+/** Whitespace, invisible characters, and quote or code markup. None of them can be part of an invite. */
 const MARKS = /[\s\p{C}>|`"'*=]+/gu
 const BEGIN = /populi\d{1,4}\./g
-/** Base64url characters that contain the length. */
+/** The number of leading base64url characters that encode the length. */
 const LENGTH_CHARS = 3
 
 interface FoundInvite {
   /** The invite in one piece, starting with `populi`. */
   readonly text: string
-  /** Whether all characters are there. They can still be wrong. */
+  /** Whether the invite has its full length. Its content may still be invalid. */
   readonly isWhole: boolean
 }
 

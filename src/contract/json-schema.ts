@@ -4,7 +4,7 @@ import type { Field, ObjectShape, Shape } from './shape.ts'
 
 export type Schema = Readonly<Record<string, unknown>>
 
-/** The shortest text of the largest 32-bit float, which is slightly above the number itself. */
+/** The shortest decimal form of the largest 32-bit float. It is slightly above the exact value. */
 export const FLOAT_MAX = 3.4028235e38
 
 const UNSIGNED = {
@@ -14,7 +14,7 @@ const UNSIGNED = {
   64: { format: 'uint64', minimum: 0, maximum: rawJson('18446744073709551615') },
 } as const
 
-/** The schemas of `shape` and of all shapes in it, by the names with which they refer to each other. */
+/** The schemas of `shape` and its nested shapes, keyed by their `$ref` names. */
 export function componentsOf(shape: ObjectShape): ReadonlyMap<string, Schema> {
   const inner = [...shape.fields.values()].flatMap(({ shape: of }) => {
     const item = of.kind === 'list' ? of.of : of

@@ -39,7 +39,7 @@ const capabilities = object('TaskCapabilityHints', {
   force_socrates_research: off,
 })
 
-/** Spelt as the old server writes them. Its command line spells the fourth one differently. */
+/** Spelt as the legacy server writes them. The legacy CLI spells `train_q_lo_r_a` differently. */
 const taskKind = word('text_infer', 'image_gen', 'speech_transcribe', 'train_q_lo_r_a', 'embed', 'vox_script')
 
 const advertisedModel = object('ModelAdvertisement', {

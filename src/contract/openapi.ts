@@ -86,7 +86,7 @@ function operation(route: LegacyRoute): Schema {
 const { unauthorized, untrustedNode, otherHost, contentType, bodyTooLarge, notJson, wrongShape } = REFUSALS
 const { tooLargeForMesh, tooMany, notNow, notHere, defect } = REFUSALS
 
-/** Refusals that all routes with a token or with a body have. Routes refer to them instead of repeating them. */
+/** Error responses shared by all routes that take a token or a body. Routes include them by `$ref`. */
 const COMMON = {
   Unauthorized: [unauthorized],
   NotJson: [notJson],
@@ -223,7 +223,7 @@ const wordsProof = joining(
   errorsOfWords,
 )
 
-/** A route for new machines. */
+/** Builds the OpenAPI operation for a route that joining machines use. */
 function joining(
   summary: string,
   { request, answer }: { readonly request: z.ZodType; readonly answer: z.ZodType },

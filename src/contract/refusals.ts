@@ -1,11 +1,8 @@
-/**
- * A refusal of the legacy HTTP interface: its status and its whole body. An empty sentence is an empty body. Old clients fail if a sentence is not
- * ASCII.
- */
+/** An error response of the legacy HTTP interface. `sentence` is the whole body and may be empty. Legacy clients fail if it is not ASCII. */
 export interface Refusal {
   readonly status: number
   readonly sentence: string
-  /** Whether the answer tells when to try again. */
+  /** Whether the response has a `Retry-After` header. */
   readonly comeBack: boolean
 }
 
@@ -15,21 +12,21 @@ export const refusal = (status: number, sentence = ''): Refusal => ({
   comeBack: status === 429 || status === 503,
 })
 
-/** For a missing setting. The client is not told to try again, because only the owner can change this. */
+/** A 503 for a missing setting. It has no `Retry-After`, because only the owner can fix the cause. */
 const unconfigured = (sentence: string): Refusal => ({ status: 503, sentence, comeBack: false })
 
 /** Refusals that are possible on every route. */
 export const REFUSALS = {
   unauthorized: refusal(401, 'unauthorized'),
   untrustedNode: refusal(403, 'untrusted node'),
-  /** Not part of the legacy interface. Without any token, a web page could otherwise use the mesh of its visitor. */
+  /** Not part of the legacy interface. Keeps a web page from using its visitor's mesh when no token is configured. */
   otherHost: refusal(403, 'populi: without a token only localhost is served under its own name'),
-  /** Not part of the legacy interface either. */
+  /** Not part of the legacy interface. */
   otherAccount: refusal(
     403,
     'populi: without a token only the account of the node is served; set VOX_MESH_TOKEN, or facade.otherAccounts = true',
   ),
-  /** Not part of the legacy interface either. */
+  /** Not part of the legacy interface. */
   guest: refusal(
     403,
     "populi: a guest's task runs on this machine, so callers in a sandbox, a container or an SSH tunnel need a token; set VOX_MESH_TOKEN",
@@ -44,7 +41,7 @@ export const REFUSALS = {
   wrongShape: refusal(422, 'Failed to deserialize the JSON body into the target type: '),
   tooLargeForMesh: refusal(413, 'populi: larger than the mesh can hold'),
   tooMany: refusal(429, 'populi: too many requests from this address'),
-  /** The mesh cannot answer now. Clients do not take this status for the loss of a lease. */
+  /** The mesh is temporarily unavailable. Clients do not treat a 503 as a lost lease. */
   notNow: refusal(503, 'populi: the mesh cannot answer now, try again'),
   /** Only machines with the role admin serve legacy clients. */
   notHere: unconfigured(
@@ -68,10 +65,7 @@ const stopped = {
 
 const held = refusal(409, 'populi: scope_key already leased to another node')
 
-/**
- * Refusals of single routes. A name with a dot is the code of an error of the mesh, which the route translates. The other names are checks of the
- * route itself.
- */
+/** Route-specific refusals. A key with a dot is a mesh error code that the route translates; other keys name the route's own checks. */
 export const ROUTE_REFUSALS = {
   registration: {
     otherScope: refusal(403, 'populi scope mismatch: set VOX_MESH_SCOPE_ID to match server'),

@@ -3,13 +3,13 @@ import { enrolAnswerSchema, enrolRequestSchema } from './enrol.ts'
 import type { LEGACY_ROUTES } from './legacy-routes.ts'
 import { wordsAnswerSchema, wordsConfirmationSchema, wordsInviteSchema, wordsOpeningSchema } from './words.ts'
 
-/** Routes that need no token, except those of the metrics, which need one from other machines. */
+/** Routes that need no token, except that the metrics routes require one from remote callers. */
 export const ROUTES = {
   /** Part of the legacy interface. Only shows that the server answers. */
   health: { method: 'GET', path: '/health', answerText: 'ok\n' },
   /** Not part of the legacy interface. Returns the OpenAPI document. */
   openapi: { method: 'GET', path: '/openapi.json' },
-  /** Not part of the legacy interface. Metrics for Prometheus, of this node or of the one that `node` names. */
+  /** Not part of the legacy interface. Prometheus metrics for this node, or for the node in the `node` query parameter. */
   metrics: { method: 'GET', path: '/metrics' },
   /** Not part of the legacy interface. The nodes of the mesh, as `http_sd_configs` of Prometheus reads them. */
   metricsTargets: { method: 'GET', path: '/metrics/targets' },
@@ -21,7 +21,7 @@ export const ROUTES = {
     request: enrolRequestSchema,
     answer: enrolAnswerSchema,
   },
-  /** Not part of the legacy interface. Begins an exchange on three words. Errors have the form `ErrorBody`. */
+  /** Not part of the legacy interface. Starts the key exchange for a three-word invite. Errors have the form `ErrorBody`. */
   words: {
     method: 'POST',
     path: '/v1/populi/words',

@@ -1,7 +1,4 @@
-/**
- * The messages with which a new machine gets an invite for three words over HTTP. The older interface does not have them. `words` computes the shares and
- * the proof.
- */
+/** The HTTP messages that exchange three words for an invite. Not part of the legacy interface. The `words` module computes the shares and the proof. */
 import { z } from 'zod'
 import { LIMITS } from '../base/index.ts'
 import { bytesText } from './bytes-text.ts'

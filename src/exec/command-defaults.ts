@@ -5,9 +5,9 @@ import { isFolder } from './find-program.ts'
 /** The environment and the folder that commands of this machine get unless their task says otherwise. */
 export interface CommandDefaults {
   readonly env: Readonly<Record<string, string>>
-  /** For every command whose task names no folder. `undefined`: see `ExecutionSpec.startsAtHome`. */
+  /** The working directory for tasks that specify none. If `undefined`, see `ExecutionSpec.startsAtHome`. */
   readonly cwd: string | undefined
-  /** `undefined` when the account of the node has no home folder, as some system accounts. */
+  /** `undefined` if the node's account has no home folder, like some system accounts. */
   readonly home: string | undefined
 }
 
@@ -15,11 +15,11 @@ export interface CommandDefaults {
 const LOCALE_FILES = ['/etc/locale.conf', '/etc/default/locale']
 
 /**
- * The variables that ssh would set for the account of this process. The node's own may be missing or belong to another
- * account, depending on how the node was started: by systemd, over ssh, or with `sudo`.
+ * The variables that ssh would set for this account. The node's own variables may be missing or belong to another account, depending on
+ * whether it was started by systemd, over ssh, or with `sudo`.
  *
- * @param chosen the owner's settings, which win over those of the account.
- * @param node the environment of the node, which commands inherit.
+ * @param chosen the owner's settings, which override the account's.
+ * @param node the node's environment, which commands inherit.
  */
 export function commandDefaults(
   chosen: { readonly env: Readonly<Record<string, string>>; readonly cwd: string | undefined },
@@ -30,7 +30,7 @@ export function commandDefaults(
   const env: Readonly<Record<string, string>> = {
     ...accountVariables(),
     ...(language !== undefined && { LANG: language }),
-    // Python holds back its output when it writes to a pipe, so that `populi run` would show it late.
+    // Python buffers output to a pipe, so `populi run` would show it late.
     PYTHONUNBUFFERED: '1',
     ...chosen.env,
   }
@@ -43,7 +43,7 @@ function accountVariables(): Readonly<Record<string, string>> {
     const { username, homedir, shell } = userInfo()
     return { HOME: homedir, USER: username, LOGNAME: username, ...(shell !== null && { SHELL: shell }) }
   } catch {
-    // In a container, the number of the user often has no account.
+    // In a container, the uid often has no passwd entry.
     return {}
   }
 }

@@ -19,34 +19,34 @@ import { type ExecutionId, MiB } from '../base/index.ts'
 import { controlGroupOf, GROUPS_FOLDER } from '../os/index.ts'
 import type { CommandLimits, MemoryShortage } from './execution.ts'
 
-/** The kernel's usual period, in which a group may use its share of CPU time. */
+/** The kernel's default period for the CPU quota in `cpu.max`. */
 const PERIOD_MICROS = 100_000
 
 export class CommandGroup {
   private readonly folder: string
 
-  /** Only names the group. One that does not exist counts as empty. */
+  /** Does not create the cgroup. A cgroup that does not exist counts as empty. */
   constructor(delegated: string, executionId: ExecutionId) {
     this.folder = join(delegated, `command-${encodeURIComponent(executionId)}`)
   }
 
   /** @throws Error when the group cannot be made, or a limit cannot be set. */
   create({ memoryMib, cores }: CommandLimits, nice?: number): void {
-    // An earlier execution with this id may have left its group, and its count of kills in it.
+    // An earlier execution with this id may have left its cgroup behind, with a stale OOM kill count.
     this.remove()
     mkdirSync(this.folder)
-    // With the cpu controller, only the weights of the groups decide between a command and its node.
+    // With the cpu controller enabled, cgroup weights alone divide CPU time between a command and the node.
     if (nice !== undefined) ifPossible(() => this.write('cpu.weight.nice', String(nice)))
     if (cores !== undefined) this.write('cpu.max', `${Math.round(cores * PERIOD_MICROS)} ${PERIOD_MICROS}`)
     if (memoryMib === undefined) return
     this.write('memory.max', String(memoryMib * MiB))
-    // Otherwise the kernel kills one process, and the others may wait for it for ever.
+    // On OOM, kill the whole cgroup. Otherwise the survivors may wait forever for the one killed process.
     this.write('memory.oom.group', '1')
-    // Otherwise a command at its limit fills the swap space. A kernel that does not count swap lacks the file.
+    // Disable swap, or a command at its memory limit would fill it. Kernels without swap accounting lack this file.
     if (existsSync(join(this.folder, 'memory.swap.max'))) this.write('memory.swap.max', '0')
   }
 
-  /** A shell enters the group and then becomes the command, so that the command never runs outside of it. */
+  /** Wraps `argv` in a shell that joins the cgroup and then execs the command, so that the command never runs outside the cgroup. */
   entering(argv: readonly string[]): readonly [string, ...string[]] {
     const script = 'echo 0 >"$1" || exit 126; shift; exec "$@"'
     return ['/bin/sh', '-c', script, 'populi', join(this.folder, 'cgroup.procs'), ...argv]
@@ -67,10 +67,10 @@ export class CommandGroup {
     return this.counter('memory.events', 'oom') > 0 ? 'limit' : 'machine'
   }
 
-  /** Kills all its processes, also those of root. Linux before 5.14 cannot, so the caller sends signals as well. */
+  /** Kills all processes in the cgroup, including root's. This needs Linux 5.14, so the caller also sends signals. */
   kill(): void {
     ifPossible(() => this.write('cgroup.kill', '1'))
-    // A process needs CPU time to die, and the lease leaves little time for that.
+    // Lift the CPU limit: a killed process needs CPU time to exit, and must do so before the lease expires.
     ifPossible(() => this.write('cpu.max', 'max'))
   }
 
@@ -89,7 +89,7 @@ export class CommandGroup {
     }
   }
 
-  /** Only a missing file counts as 0, because a guess could give a false proof of termination. */
+  /** Only a missing file counts as 0. Other errors are thrown, because assuming 0 could falsely prove termination. */
   private counter(file: string, name: string): number {
     try {
       const lines = readFileSync(join(this.folder, file), 'latin1').split('\n')
@@ -101,7 +101,7 @@ export class CommandGroup {
   }
 }
 
-/** The command may have made groups of its own. */
+/** Recursive, because the command may have created child cgroups. */
 function removeTree(folder: string): void {
   for (const entry of readdirSync(folder, { withFileTypes: true }))
     if (entry.isDirectory()) removeTree(join(folder, entry.name))
@@ -112,6 +112,6 @@ function ifPossible(change: () => void): void {
   try {
     change()
   } catch {
-    // The proof of termination depends on `isEmpty`, and not on the success of a change.
+    // Safe to ignore: the proof of termination relies only on `isEmpty`.
   }
 }

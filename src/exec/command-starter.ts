@@ -35,11 +35,11 @@ interface CommandExit {
 /** The standard input of a command, seen from the guardian. */
 export interface CommandInput {
   readonly pipe: Writable
-  /** It consists of the keys for a terminal. */
+  /** Whether the input is keystrokes for a terminal. */
   readonly isTyped: boolean
   /** Bytes that are in the pipe and that the command has not read. */
   unread(): number
-  /** Call this when nothing of the command is left. */
+  /** Call this after all of the command's processes have exited. */
   close(): void
 }
 
@@ -58,7 +58,7 @@ export interface StartedCommand {
  */
 export type CommandStarter = (program: ProgramStart) => StartedCommand
 
-/** @param warn is called when processes have to be started through Node, and says what commands lose by it. */
+/** @param warn called on a fallback to Node's `spawn`, with a description of the limitations. */
 export function openStarter(
   warn: (message: string) => void,
   openLibrary = (): CLibrary => new CLibrary(),
@@ -105,8 +105,7 @@ class LibraryStarter {
       )
       const pid = this.startFile({ path, argv, environment, cwd, stdio, terminal: terminal?.path })
       if (nice !== undefined) this.library.setNice(pid, nice)
-      // The command has its own copies of these ends. The pipes would never end while the guardian keeps its copies
-      // open.
+      // Close the guardian's copies of the write ends, or the pipes would never reach EOF. The command has its own copies.
       for (const end of [stdout?.writeEnd, stderr?.writeEnd]) if (end !== undefined) closeSync(end)
       const input = stdin === undefined ? keysOf(terminal) : this.inputOf(stdin)
       const exited = new Promise<CommandExit>((resolve) => this.running.set(pid, resolve))
@@ -119,7 +118,7 @@ class LibraryStarter {
     }
   }
 
-  /** The reading end stays open, because it tells what the command has not read after the writing end was closed. */
+  /** The read end stays open, so that unread input can still be measured after the write end is closed. */
   private inputOf({ readEnd, writeEnd }: Pipe): CommandInput {
     return {
       pipe: new Socket({ fd: writeEnd, readable: false, writable: true }),
@@ -151,7 +150,7 @@ class LibraryStarter {
 
 const readerOf = ({ readEnd }: Pipe): Readable => new Socket({ fd: readEnd, readable: true, writable: false })
 
-/** What the terminal shows counts as standard output, or as errors if standard output is not on the terminal. */
+/** Terminal output is reported as stdout, or as stderr if stdout is not connected to the terminal. */
 function outputOf(
   stdout: Pipe | undefined,
   stderr: Pipe | undefined,
@@ -163,12 +162,12 @@ function outputOf(
   return { stdout: out, stderr: out === shown ? Readable.from([]) : shown }
 }
 
-/** Keys count as read when the terminal has them. */
+/** Keystrokes count as read once they are written to the terminal. */
 function keysOf(terminal: PseudoTerminal | undefined): CommandInput | undefined {
   return terminal && { pipe: terminal.keys, isTyped: true, unread: () => 0, close: () => undefined }
 }
 
-/** A peak that is no higher than that of the guardian may be the guardian's own. */
+/** Peak memory is reported only if it exceeds the guardian's, because a lower value may be inherited from the guardian. */
 function usageOf({ cpuMs, peakKib }: ProcessExit): CommandUsage {
   const isOwn = peakKib > process.resourceUsage().maxRSS + KiB
   return { cpuMs: Math.round(cpuMs), ...(isOwn && { peakMemoryMib: Math.ceil(peakKib / KiB) }) }
@@ -194,12 +193,11 @@ function startByNode({ path, argv: [name, ...args], env, cwd, fed, terminal }: P
     detached: true,
     stdio: [fed ? 'pipe' : 'ignore', 'pipe', 'pipe'],
   })
-  // A child that failed to start reports its error only after this point, and the missing pid already tells that. The
-  // other cause of this event is a signal that `child.kill` could not send, and the guardian does not use `child.kill`.
+  // Ignored: a failed spawn is detected below by the missing pid. The only other source of this event is `child.kill`, which the guardian does not use.
   child.on('error', () => undefined)
   if (child.pid === undefined)
     throw new SystemCallError('ENOEXEC', 'the system cannot load it, or has no room for it')
-  // What waits in a socket cannot be seen from this end, so it counts as read.
+  // Unread bytes in a socket cannot be measured from the writing end, so they count as read.
   const input =
     child.stdin === null
       ? undefined

@@ -21,7 +21,7 @@ export interface Delegation {
 
 export const NO_DELEGATION: Delegation = { folder: undefined, blockers: ['limits_need_service'] }
 
-/** What `claimDelegation` asks of the machine. Tests supply their own. */
+/** The system access that `claimDelegation` needs. Tests substitute a fake. */
 export interface GroupHost {
   readonly groupsFolder: string
   ownGroup(): string | undefined
@@ -37,7 +37,7 @@ const THIS_MACHINE: GroupHost = {
 
 const CONTROLLERS = ['memory', 'cpu'] as const
 
-/** Call this before the node starts other processes. It never rejects, because a node is of use without limits. */
+/** Call this before the node starts other processes. Never rejects, because a node can work without resource limits. */
 export async function claimDelegation(logger: Logger, host: GroupHost = THIS_MACHINE): Promise<Delegation> {
   if (!existsSync(join(host.groupsFolder, 'cgroup.controllers')))
     return { folder: undefined, blockers: ['limits_need_cgroup_v2'] }
@@ -55,8 +55,8 @@ export async function claimDelegation(logger: Logger, host: GroupHost = THIS_MAC
 }
 
 /**
- * Permissions prove nothing: root may write to every group, and an account to those of all its units. The node must also be the main
- * process, because otherwise the group was delegated to the program that started it.
+ * Asks systemd, because write access does not prove delegation: root can write to every cgroup, and a user to those of all their units.
+ * The node must also be the unit's main process; otherwise the cgroup belongs to the program that started it.
  */
 async function isDelegated(group: string, host: GroupHost): Promise<boolean> {
   if (!group.endsWith('.service')) return false

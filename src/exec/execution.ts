@@ -10,9 +10,9 @@ export interface ExecutionSpec {
   /** Unique among all executions that this node ever runs: 1 to 64 printable ASCII characters without spaces. */
   readonly executionId: ExecutionId
   readonly argv: readonly [string, ...string[]]
-  /** `undefined`: the folder that the owner of this machine has chosen for commands, or see `startsAtHome`. */
+  /** Defaults to `CommandDefaults.cwd`. If that is unset too, see `startsAtHome`. */
   readonly cwd: string | undefined
-  /** Without any other folder, the command starts in the home folder of the account, instead of that of the node. */
+  /** If no working directory is set, start in the account's home folder instead of the node's working directory. */
   readonly startsAtHome?: boolean
   readonly env: Readonly<Record<string, string>>
   readonly deadline: ExecutionDeadline
@@ -23,44 +23,44 @@ export interface ExecutionSpec {
   readonly limits?: CommandLimits | undefined
   /** Variables that the command gets only if neither its task, the settings nor the environment of the node have them. */
   readonly defaultEnv?: Readonly<Record<string, string>> | undefined
-  /** Absent: the nice value of the node. */
+  /** Defaults to the node's nice value. */
   readonly nice?: number | undefined
-  /** What a container or sandbox must show of this machine, at unchanged paths. */
+  /** Host paths that a container or sandbox must mount at the same location. */
   readonly folders?: readonly TaskFolder[] | undefined
   readonly container?: ContainerSpec | undefined
   /** The command is an engine's client for this container, which it either starts (`isOwn`) or enters. */
   readonly client?: { readonly name: string; readonly isOwn: boolean } | undefined
   /** See `containers/wrappers.ts`. */
   readonly hasWrappers?: boolean | undefined
-  /** The command gets only `env` and the marks: no variable of the node or of this machine. */
+  /** The command gets only `env` and the marker variables, and inherits nothing from the node or the machine. */
   readonly isIsolated?: boolean | undefined
 }
 
-/** A folder or file that exists. */
+/** A folder or file to mount, which must exist. */
 export interface TaskFolder {
   readonly path: string
-  /** It is one of the owner's `[paths]`. Otherwise the node has made it for the task. */
+  /** True for one of the owner's `[paths]`; false if the node created the path for the task. */
   readonly isNamedPath: boolean
 }
 
 export interface DeviceFile {
   readonly path: string
-  /** The id of the group that owns it. */
+  /** The gid of the device file. */
   readonly group: number
 }
 
 export interface ContainerSpec {
   readonly image: string
-  /** The name could mean another image by now. */
+  /** Pins the image, because its name may since have moved to another image. */
   readonly imageId?: string | undefined
-  /** The command joins the container of this execution. */
+  /** Runs the command in the existing container of the given execution. */
   readonly inside?: ExecutionId | undefined
-  /** NVIDIA's GPUs by uuid, and the files of AMD's. */
+  /** NVIDIA GPUs by UUID. AMD GPUs are passed as `deviceFiles`. */
   readonly gpus?: readonly string[] | undefined
   readonly deviceFiles?: readonly DeviceFile[] | undefined
   /** The variables that the engine must not store. */
   readonly secretNames?: readonly string[] | undefined
-  /** For a guest: hardly any capabilities, and named paths that are read-only. */
+  /** For guest tasks: drops almost all capabilities and mounts named paths read-only. */
   readonly isConfined?: boolean | undefined
 }
 
@@ -81,18 +81,18 @@ export type MemoryShortage = 'limit' | 'machine'
 
 /** A command that has started and reads its input. */
 export interface StartedReader {
-  /** Passes a piece on, in order. `undefined` ends the input. */
+  /** Writes the next chunk to the command's stdin. `undefined` signals EOF. */
   give(piece: Uint8Array | undefined): void
-  /** Types keys in the terminal of a command whose standard input comes from elsewhere. */
+  /** Sends keystrokes to the command's terminal, when its stdin is not that terminal. */
   type(keys: Uint8Array): void
-  /** Tells the size of the window to a command with a terminal. */
+  /** Resizes the command's terminal. */
   resize(size: WindowSize): void
 }
 
 /** Provides the standard input of a command. */
 export interface InputSource {
   opened(command: StartedReader): void
-  /** The command has read this many bytes in all. It is called before the execution ends, and then tells the final number. */
+  /** Reports the total bytes that the command has read. The final total is reported before the execution ends. */
   read(bytes: number): void
 }
 
@@ -101,9 +101,9 @@ export interface InputSource {
  * that a command spends waiting in a pipe counts. `termAt` is at or before `killAt`.
  */
 export interface ExecutionDeadline {
-  /** The command is told to end (TERM). */
+  /** When the command gets SIGTERM. */
   readonly termAt: BootMs
-  /** Everything left of the command gets KILL. The time to prove termination comes after this. */
+  /** When the command's remaining processes get SIGKILL. Proving termination takes additional time. */
   readonly killAt: BootMs
 }
 
@@ -129,14 +129,11 @@ export interface ExecutionEnd {
   readonly cause: ExitCause
   /** True only when it is proven that no process of the execution is left. */
   readonly quiet: boolean
-  /**
-   * Processes that are known to have belonged to the execution, the main process first. The GPU driver is asked whether
-   * it still works for them.
-   */
+  /** The known processes of the execution, main process first. Used to check whether the GPU driver still has work for them. */
   readonly processes?: readonly ProcessIdentity[]
-  /** With `exited`: what the command had left running, and what was ended for this reason. */
+  /** With cause `exited`: the processes that the command left running and that were therefore killed. */
   readonly left?: readonly LeftProcess[]
-  /** When it is not terminated: the processes that could not be ended, if they are known. */
+  /** If `quiet` is false: the processes that could not be killed, if known. */
   readonly remaining?: readonly RemainingProcess[]
   /**
    * With `spawn-failed`: `exec.not_found`, `exec.spawn_failed`, `function.not_loaded`; with `guardian-lost`: `exec.guardian_lost`;
@@ -146,7 +143,7 @@ export interface ExecutionEnd {
   /** The kernel killed a process for lack of memory. This is known only of commands with limits. */
   readonly shortage?: MemoryShortage
   readonly usage?: CommandUsage
-  /** The guardian has seen processes of the container, so it would also see one that is left. */
+  /** The guardian has seen the container's processes, so it would also detect any that survive. */
   readonly sawContainer?: boolean
   /** Return value of a function, as JSON text. */
   readonly valueJson?: string
@@ -159,7 +156,7 @@ export interface LeftProcess {
 }
 
 export interface RemainingProcess extends LeftProcess {
-  /** It runs with the rights of another account, such as root, so that this account may not end it. */
+  /** The process runs as another user, such as root, so this account cannot kill it. */
   readonly isProtected: boolean
 }
 
@@ -175,7 +172,7 @@ export interface Execution {
   readonly executionId: ExecutionId
   /** Rejects with a `CodedError` when nothing was started. A rejection that nothing handles is harmless. */
   readonly started: Promise<{ readonly pid: number }>
-  /** Never rejects. Settles when all output was taken and the execution is terminated, or when a limit has passed. */
+  /** Never rejects. Resolves when all output is consumed and all processes have exited, or after a timeout. */
   readonly ended: Promise<ExecutionEnd>
   /** Replaces the deadline. Has no effect once the command was told to end. */
   extend(deadline: ExecutionDeadline): void

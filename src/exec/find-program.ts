@@ -22,7 +22,7 @@ export function findProgram(name: string, path = USUAL_PATH, cwd = '.'): string 
   throw new SystemCallError(isThere ? 'EACCES' : 'ENOENT')
 }
 
-/** The folders that `findProgram` searches, for people. */
+/** The folders that `findProgram` searches, for error messages. */
 export function placeOf(name: string, path = USUAL_PATH, cwd = '.'): string {
   return name.includes('/') ? dirname(resolve(cwd, name)) : path
 }

@@ -30,12 +30,12 @@ export class FrameWriter {
     this.pipe.uncork()
   }
 
-  /** Resolves when the system has taken everything written so far, or the pipe is closed. */
+  /** Resolves when all writes so far have been flushed to the OS, or the pipe is closed. */
   flushed(): Promise<void> {
     return new Promise((resolve) => this.pipe.write('', () => resolve()))
   }
 
-  /** Bytes that the system has not taken yet. */
+  /** Bytes not yet flushed to the OS. */
   get queuedBytes(): number {
     return this.pipe.writableLength
   }
@@ -92,7 +92,7 @@ export function readFrames<Schema extends z.ZodType>(
 class FrameSplitter {
   private pieces: Buffer[] = []
   private length = 0
-  /** Size of the frame at the front, as far as it is known. Nothing is decoded before that many bytes are there. */
+  /** How many bytes must arrive before decoding: the next frame's size, or the header's size while that is unknown. */
   private wanted = HEADER_BYTES
 
   push(piece: Buffer, onFrame: (frame: Buffer) => void): void {

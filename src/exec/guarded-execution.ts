@@ -37,7 +37,7 @@ import type { WindowSize } from './pseudo-terminal.ts'
 import type { SpawnedCommand } from './spawn-command.ts'
 import { endProcesses, type OrphanOwner, type ProcessScan, ProcessSearch } from './termination.ts'
 
-/** Interval of `GuardedExecution.look`, and so the longest delay before a deadline is noticed, also after a suspend. */
+/** The interval of `GuardedExecution.poll`, and thus the longest delay in noticing a deadline, even after a suspend. */
 export const POLL_MS = 50
 
 const SAVING_POLL_MS = 10
@@ -123,7 +123,7 @@ export class GuardedExecution {
     send({ kind: 'started', executionId, ...identity })
   }
 
-  /** Called every `POLL_MS`. It reads the clock each time, because timers stand still while the machine sleeps. */
+  /** Called every `POLL_MS`. Reads the clock each time, because timers pause during suspend. */
   poll(): void {
     const now = this.clock.now()
     if (now >= this.deadline.killAt) this.kill('deadline')
@@ -165,7 +165,7 @@ export class GuardedExecution {
   }
 
   end(graceMs: number): void {
-    // The main process has ended by itself, and somebody waits for the rest.
+    // The main process has already exited, so kill its leftovers without waiting any longer.
     if (this.cause === 'exited') this.kill('exited')
     if (this.cause !== undefined) return this.hurry()
     const now = this.clock.now()
@@ -186,12 +186,12 @@ export class GuardedExecution {
     this.output.acknowledge(credit)
   }
 
-  /** Decides, from what this execution knows, whether an orphan process without a mark belongs to it. */
+  /** Decides whether an orphan process without a marker variable belongs to this execution. */
   claims(orphan: ProcessInfo): OrphanOwner {
     const { pid, startTicks } = this.leader
     if ([orphan.pid, orphan.group, orphan.session].includes(pid) || this.search.knows(orphan)) return 'ours'
     if (this.controlGroup?.holds(orphan.pid) === true) return 'ours'
-    // An execution that is being killed leaves no process that may live on, so it does not need to claim this one.
+    // An execution that is being killed has no processes to protect, so it need not claim the orphan.
     return startTicks <= orphan.startTicks && !this.killing ? 'unclear' : 'strange'
   }
 
@@ -206,7 +206,7 @@ export class GuardedExecution {
     if (this.killing) return
     this.killing = true
     const isClosed = this.containers.closeGate()
-    // A scan from before that may have missed a container that was just starting.
+    // A scan taken before the gate was closed may have missed a container that was starting.
     const first = this.command.client === undefined ? seen : undefined
     // An error of this search (for example, no file descriptor left) is deliberately not caught: guessing could report
     // a false proof of termination. The guardian ends instead, and the node takes over.
@@ -215,7 +215,7 @@ export class GuardedExecution {
     )
   }
 
-  /** Resolves to the last event of this execution, when no other can follow. */
+  /** Resolves to the execution's final event, after all other events have been sent. */
   async ended(): Promise<EndedEvent> {
     const quiet = await this.quiet
     if (quiet) await this.exited
@@ -253,7 +253,7 @@ export class GuardedExecution {
   private async stop(cause: EndCause): Promise<void> {
     if (this.cause !== undefined) return
     this.cause = cause
-    // While every parent still runs, descent can be seen. The search remembers the processes that it finds here.
+    // Scan before signalling, while parent links are still intact. The search remembers the processes it finds.
     const { found } = await this.search.scan()
     // A shell with a terminal ignores TERM, and each of its jobs has a group of its own.
     const hasTerminal = this.terminal !== undefined
@@ -294,7 +294,7 @@ export class GuardedExecution {
     await this.outlast('killed-on-order')
   }
 
-  /** The main process has ended by itself. What it has left has a moment to finish, unless `killAt` comes first. */
+  /** After the main process exits by itself, gives its remaining processes a moment to finish, but not beyond `killAt`. */
   private async letFinish(): Promise<void> {
     this.cause = 'exited'
     const by = this.clock.now() + LIMITS.execLeftMsMax
@@ -323,7 +323,7 @@ export class GuardedExecution {
   }
 }
 
-/** A process whose parent is named as well needs no name. Process 1 of a sandbox only waits for the others. */
+/** Lists the leftover processes, omitting children of listed ones and the sandbox's PID 1, which only waits for the others. */
 function namesOf(all: readonly ProcessInfo[]): readonly LeftProcess[] {
   const found = all.filter(({ pid }) => readStatus(pid)?.name !== 'bwrap')
   const pids = new Set(found.map(({ pid }) => pid))

@@ -25,16 +25,16 @@ import { TrackedExecution, type TrackedExecutionInit } from './tracked-execution
 const NICE_MAX = 19
 
 interface GuardianClientInit {
-  /** For this node alone, below its data directory. It is created if it does not exist. */
+  /** A directory exclusive to this node, under its data directory. Created if missing. */
   readonly directory: string
   readonly logger: Logger
   /** Time from TERM to KILL when an execution is told to end, in milliseconds. The deadline may cut it short. */
   readonly stopGraceMs: number
-  /** Functions do not get them, because they belong to the program that registered them. */
+  /** Not applied to functions, which belong to the program that registered them. */
   readonly commandDefaults?: CommandDefaults
-  /** The `PATH` of commands that name none. */
+  /** The default `PATH` for commands. */
   readonly searchPath?: { readonly current: string } | undefined
-  /** Is added to the node's nice value for commands, except those with a terminal, in which a person waits for each key. */
+  /** Added to the node's nice value for commands. Commands with a terminal are exempt, so that they stay responsive. */
   readonly nice?: number
   /** See `Delegation.folder`. */
   readonly delegated?: string | undefined
@@ -116,7 +116,7 @@ export class GuardianClient {
     await guardian?.stop()
   }
 
-  /** The owner's mark, which is known from `start` on. */
+  /** The marker value that identifies this node's processes. Available after `start`. */
   get owner(): string {
     return present(this.leftoversInit, 'the owner of the directory').owner
   }
@@ -216,10 +216,7 @@ export class GuardianClient {
     }
   }
 
-  /**
-   * Resolves when the command has left this process, and returns `undefined` when it already has. @throws CodedError
-   * `exec.guardian_lost`
-   */
+  /** Sends a message to the guardian. Returns a promise for the flush, or `undefined` if already flushed. @throws CodedError `exec.guardian_lost` */
   private tellNodeGuard(command: GuardianCommand): Promise<void> | undefined {
     const { guardian } = this
     if (guardian === undefined) return this.tellNextGuardian(command)

@@ -27,7 +27,7 @@ const directory = present(process.argv[2], 'the directory')
 const openLibrary = (): CLibrary => {
   const library = new CLibrary()
   library.adoptOrphans()
-  // This process has inherited the open files of the node's database.
+  // This process has inherited the node's open database files, which must not leak to commands.
   new OwnProcess().passOnlyStandardStreams()
   return library
 }

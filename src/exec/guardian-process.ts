@@ -21,7 +21,7 @@ const FLAGS = ['--max-semi-space-size=1']
  */
 const SILENT_PINGS_MAX = 20
 const PING_MS = 500
-/** Far more than enough: a guardian with nothing to end leaves within a few milliseconds after its pipe has closed. */
+/** Timeout for the guardian to exit. An idle guardian exits within milliseconds after its pipe closes. */
 const LEAVE_MS = 10_000
 
 interface GuardianProcessInit {
@@ -143,10 +143,7 @@ export class GuardianProcess {
     this.watch = undefined
   }
 
-  /**
-   * Counts pings instead of measuring time: while the machine sleeps or this process stands still, it cannot hear
-   * answers either.
-   */
+  /** Counts missed pings rather than elapsed time, because answers cannot be received while the machine or this process is suspended. */
   private ping(): void {
     if (this.silentPings++ >= SILENT_PINGS_MAX) this.kill('it does not answer')
     else this.send({ kind: 'ping' })

@@ -41,8 +41,8 @@ export class Guardian {
   private readonly init: GuardianInit
   private readonly executions = new Map<ExecutionId, GuardedExecution>()
   /**
-   * Executions that ended while one of their processes still hung in a driver. Such a process has no memory left and so
-   * carries no mark, and must not be taken for a process of another execution.
+   * Ended executions with a process that still hangs in a driver. Such a process has lost its memory, and thus its markers, and must not
+   * be attributed to another execution.
    */
   private readonly lingering = new Set<GuardedExecution>()
   private readonly started: StartedContainers
@@ -89,9 +89,7 @@ export class Guardian {
     }
   }
 
-  /**
-   * The node is gone: sends KILL to everything, without grace (ADR 0006). Resolves when all is terminated, or at the limit.
-   */
+  /** Called when the node is gone. Kills all executions without a grace period (ADR 0006). Resolves when they have terminated, or on timeout. */
   async leave(): Promise<void> {
     this.leaving = true
     const all = [...this.executions.values()]
@@ -133,7 +131,7 @@ export class Guardian {
     const isTerminated = await execution.quiet
     if (isTerminated) clearTimeout(record)
     if (isTerminated && isRecorded) this.journaled(() => journal.remove(executionId))
-    // The next start tries again. Then nothing else may tell that these processes belong to the execution.
+    // Record the surviving processes for a retry at the next start, when nothing else may link them to the execution.
     if (!isTerminated)
       this.journaled(() =>
         journal.add({ executionId, leader: spawned.identity, remaining: execution.remaining }),
@@ -154,7 +152,7 @@ export class Guardian {
     for (const one of this.lingering) if (one.remaining.length === 0) this.lingering.delete(one)
   }
 
-  /** Says whether an orphan belongs to this execution: only if it can belong to no other. */
+  /** Attributes an orphan to the given execution only if it can belong to no other. */
   private ownerOfOrphan(orphan: ProcessInfo, executionId: ExecutionId): OrphanOwner {
     if (isMonitor(orphan) && [...this.executions.values()].some(({ containers }) => containers.exist))
       return 'strange'
@@ -169,7 +167,7 @@ export class Guardian {
     this.keepLooking()
   }
 
-  /** Runs the timer while there is a deadline to keep. */
+  /** Runs the poll timer only while there is a deadline to enforce. */
   private keepLooking(): void {
     if (this.executions.size > 0 || this.nodeGuard !== undefined) {
       this.looking ??= setInterval(() => this.poll(), POLL_MS)
@@ -195,10 +193,7 @@ export class Guardian {
     sendSignal(node.pid, 'SIGKILL')
   }
 
-  /**
-   * The work goes on when the disk is full: the marks in the environment tell the same as the journal, at a higher
-   * cost.
-   */
+  /** A failed journal write (such as a full disk) is only a warning, because the environment markers find the same processes, at a higher cost. */
   private journaled(write: () => void): void {
     try {
       write()

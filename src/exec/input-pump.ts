@@ -1,10 +1,7 @@
-/**
- * Writes the standard input of one command, and tells how much of it the command has read. What is still in the pipe when the command ends
- * was not read, and stays with whoever sent it.
- */
+/** Writes a command's stdin and reports how much of it the command has read. Bytes still in the pipe at exit count as unread, so the sender keeps them. */
 import type { CommandInput } from './command-starter.ts'
 
-/** Longest time between two polls of a pipe that is not empty. From then on, the guardian polls at even intervals. */
+/** Upper bound of the backoff for polling a non-empty pipe. After that, the guardian's regular poll takes over. */
 const POLL_MS_MAX = 32
 
 export class InputPump {
@@ -17,7 +14,7 @@ export class InputPump {
   private toldBytes = 0
   private timer: NodeJS.Timeout | undefined
 
-  /** @param tell gets the total, and only when it has grown. */
+  /** @param tell called with the total bytes read, whenever that total grows. */
   constructor(input: CommandInput, tell: (readBytes: number) => void) {
     this.input = input
     this.tell = tell
@@ -41,14 +38,14 @@ export class InputPump {
     this.tell(readBytes)
   }
 
-  /** Nothing of the command is left. */
+  /** Call this after all of the command's processes have exited. */
   close(): void {
     clearTimeout(this.timer)
     this.poll()
     this.input.close()
   }
 
-  /** One piece at a time, so that the sender hears of each piece that was read and not only of all together. */
+  /** Writes one chunk at a time, so that progress is reported to the sender after each chunk. */
   private writeNext(): void {
     const [piece] = this.waiting
     if (piece === undefined) return void (this.isEnded && this.input.pipe.end())
@@ -58,12 +55,12 @@ export class InputPump {
       this.writtenBytes += piece.length
       this.waiting.shift()
       this.writeNext()
-      // Nobody waits for the message that a terminal has taken a key, and it would only delay the echo.
+      // Skip the prompt progress report for keystrokes: nothing waits for it, and it would delay the echo.
       if (!this.input.isTyped) this.pollSoon(1)
     })
   }
 
-  /** Most commands read at once, and the next piece may wait until they have. */
+  /** Polls with exponential backoff, because most commands read at once and the sender may be waiting to send the next chunk. */
   private pollSoon(afterMs: number): void {
     clearTimeout(this.timer)
     this.poll()

@@ -25,7 +25,7 @@ const recordSchema = z.strictObject({
   /** Also the id of the process group and of the session that it leads. */
   pid: pidSchema,
   startTicks: startTicksSchema,
-  /** What could not be ended. No group or mark may connect it to the execution. */
+  /** Processes that could not be killed. They may have no process group or marker that links them to the execution. */
   remaining: z
     .array(z.strictObject({ pid: pidSchema, startTicks: startTicksSchema }))
     .max(LIMITS.execProcessesToldMax)
@@ -87,7 +87,7 @@ export class ExecutionJournal {
     guarded(path, () => writeFileSync(path, label, { mode: 0o600 }))
   }
 
-  /** Returns, once, the function call for which the guardian killed an earlier run of the node. */
+  /** Reads and deletes the label of the function call that made the guardian kill an earlier run of the node. */
   takeNodeKilled(): string | undefined {
     const path = join(this.directory, NODE_KILLED)
     if (!existsSync(path)) return undefined

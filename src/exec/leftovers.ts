@@ -9,9 +9,9 @@ import { endProcesses, ProcessSearch } from './termination.ts'
 /** An execution that was still running when its guardian was lost. */
 export interface Leftover {
   readonly executionId: ExecutionId
-  /** Whether it is proven that no process of it is left. */
+  /** Whether all of the execution's processes are proven to have exited. */
   readonly quiet: boolean
-  /** Processes that are known to have belonged to it. */
+  /** The known processes of the execution. */
   readonly processes: readonly ProcessIdentity[]
 }
 
@@ -27,11 +27,10 @@ export interface LeftoversInit {
 type Trace = Omit<StartedExecution, 'leader'> & { readonly leader: StartedExecution['leader'] | undefined }
 
 /**
- * Ends everything that guardians of this node have started, and such a guardian itself. It runs when the node starts
- * and after a guardian was lost. Each execution is searched for by its record, its groups and its mark. One more
- * search, by the owner's mark, finds processes that no record names.
+ * Kills this node's earlier guardians and everything that they started. Runs at node startup and after a guardian is lost. Each execution
+ * is found by its journal record, its groups and its marker. A further search by the owner marker finds unrecorded processes.
  *
- * @param traces executions that the node remembers, in addition to the journal; `undefined` at its start.
+ * @param traces executions that the node remembers in addition to the journal; `undefined` at startup.
  */
 export async function endLeftovers(
   { journal, directory, owner, logger, delegated }: LeftoversInit,
@@ -40,7 +39,7 @@ export async function endLeftovers(
   const recorded = journal.load((path) => logger.warn({ path }, 'a damaged record of a command was removed'))
   const byId = new Map<ExecutionId, Trace>(traces?.map((trace) => [trace.executionId, trace]))
   for (const record of recorded) byId.set(record.executionId, record)
-  // A running node may be creating containers for the next guardian.
+  // On a running node, close only the lost executions' gates, because other containers may be meant for the next guardian.
   const lost = Array.from(byId.keys(), (executionId) => containerNameOf(owner, executionId))
   const containers = namesIn(containersFolder(directory)).filter(
     (name) => traces === undefined || lost.includes(name),
@@ -68,8 +67,7 @@ export async function endLeftovers(
       }),
   )
   const each = searches.map((search) => endProcesses(search))
-  // Nothing tells which execution a process belongs to that only the owner's mark found. So while one is left, none is
-  // proven terminated.
+  // A process found only by the owner marker could belong to any execution, so no execution is proven terminated while it survives.
   const nothingElse = (await everything) && areClosed
   const quiet = (await Promise.all(each)).map((proven) => proven && nothingElse)
   return [...byId.keys()].map((executionId, index) => {

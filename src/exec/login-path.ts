@@ -9,17 +9,17 @@ import { createInterface } from 'node:readline'
 import { LIMITS, type Logger } from '../base/index.ts'
 import { isFile, USUAL_PATH } from './find-program.ts'
 
-/** Profiles add these only if they exist at the login. */
+/** Always added, because shell profiles add these folders only if they exist at login. */
 const USUAL_FOLDERS = ['.local/bin', 'bin']
 
-/** The files that installers edit, relative to the home folder. A folder changes when it gets a file. */
+/** Shell profiles that installers edit, relative to the home folder. A folder's ctime changes when a file is added. */
 const PROFILES = [
   ...['.profile', '.bash_profile', '.bash_login', '.bashrc', '.zshenv', '.zprofile', '.zshrc'],
   ...['.config/fish/config.fish', '.config/fish/conf.d', '.config/fish/fish_variables'],
   ...['/etc/profile', '/etc/profile.d', '/etc/bash.bashrc'],
 ]
 
-/** Profiles may print anything. `sh` prints the line, because fish and csh have other kinds of variables. */
+/** Marks the PATH line among other output of the profiles. `sh` prints the line, because fish and csh treat variables differently. */
 const MARK = 'populi-path='
 const PRINT_PATH = `/bin/sh -c 'echo; echo "${MARK}$PATH"'`
 
@@ -27,7 +27,7 @@ interface LoginPathInit {
   /** The variables of commands, with `HOME` and `SHELL` of the account. */
   readonly env: Readonly<Record<string, string | undefined>>
   readonly logger: Logger
-  /** Replace the usual limits. */
+  /** Overrides for the default timeouts. */
   readonly timeoutMs?: number
   readonly waitMs?: number
 }
@@ -35,7 +35,7 @@ interface LoginPathInit {
 interface Probe {
   /** Resolves when the shell has answered or failed. */
   readonly ended: Promise<void>
-  /** Resolves at that time, or when commands have waited long enough. */
+  /** Resolves with `ended`, or earlier once commands have waited for `waitMs`. */
   readonly due: Promise<void>
   isDue: boolean
 }
@@ -60,10 +60,7 @@ export class LoginPath {
     return this.folders.join(':')
   }
 
-  /**
-   * Asks the shell again if that may change what `program` finds. Never rejects.
-   * @returns `undefined` when `current` can be used at once.
-   */
+  /** Reruns the login shell if a profile has changed or `program` is not on the path. Never rejects. @returns `undefined` if `current` can be used at once. */
   refresh(program?: string): Promise<void> | undefined {
     const isMissing =
       program !== undefined &&
@@ -103,7 +100,7 @@ export class LoginPath {
     return probe
   }
 
-  /** Installers of conda and nvm edit what only an interactive shell reads. Such a file may also start tmux and never return. */
+  /** Tries an interactive shell first, because conda and nvm edit files that only it reads. Those files may start tmux and hang, hence the fallback. */
   private async readFolders(): Promise<void> {
     const interactive = await this.ask(['-i'])
     const path = interactive ?? (await this.ask([]))
@@ -116,7 +113,7 @@ export class LoginPath {
       )
   }
 
-  /** The Python of conda goes before the system's, as on the terminal. An environment in which the node was started goes before both. */
+  /** Precedence: an environment that was active when the node started, then the login shell's additions such as conda, then the system folders. */
   private merged(login: readonly string[]): readonly string[] {
     const own = (this.init.env['PATH'] ?? USUAL_PATH).split(':')
     const first = [own, login].flatMap(takeBeforeSystem)
@@ -128,7 +125,7 @@ export class LoginPath {
     const { signal } = this.stopping
     if (signal.aborted) return Promise.resolve(undefined)
     const { promise, resolve: answer } = Promise.withResolvers<string | undefined>()
-    // The dash makes every kind of shell a login shell. In a session of its own, it cannot take the terminal of the node.
+    // A leading dash in argv[0] makes any shell a login shell. A separate session keeps the shell from taking over the node's terminal.
     const shell = spawn(SHELL, [...options, '-c', PRINT_PATH], {
       argv0: `-${basename(SHELL)}`,
       env: { SHELL, HOME, USER, LOGNAME, LANG, PATH, XDG_CONFIG_HOME, ZDOTDIR, TERM: 'dumb' },

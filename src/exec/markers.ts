@@ -28,7 +28,7 @@ const SERVICE_VARIABLES = [
   'LISTEN_FDNAMES',
 ]
 
-/** Settings for the C library that the first line of the `populi` program makes for the node itself. A service of version 0.2 has the second one. */
+/** malloc settings that the `populi` shebang line sets for the node only. Services installed by version 0.2 use the second entry. */
 const ALLOCATOR_SETTINGS = [
   'MALLOC_MMAP_THRESHOLD_=1048576',
   'MALLOC_MMAP_THRESHOLD_=131072',
@@ -66,7 +66,7 @@ export function guardianEnvironment(node: NodeJS.ProcessEnv, owner: string): Nod
   return { ...Object.fromEntries(kept), ...KEEP_ENVIRONMENT, [EXECUTION_OWNER]: owner }
 }
 
-/** What a command gets even if it inherits nothing. */
+/** The marker variables, which a command gets even if it inherits no environment. */
 export function marksOf(owner: string, executionId: ExecutionId): Readonly<Record<string, string>> {
   return { ...KEEP_ENVIRONMENT, [EXECUTION_ID]: executionId, [EXECUTION_OWNER]: owner }
 }

@@ -19,12 +19,12 @@ interface Held {
 export class NodeGuard {
   private readonly send: (command: GuardianCommand) => Promise<void> | undefined
   private readonly calls = new Map<object, Held>()
-  /** The time that the guardian has. `undefined` means none, and `unknown` that a message is still on its way. */
+  /** The deadline last sent to the guardian: `undefined` if none, `unknown` while a message is in flight. */
   private told: BootMs | undefined | 'unknown'
   private isUpdateDue = false
   private readonly waiting: (() => void)[] = []
 
-  /** @param send returns `undefined` when the message reaches the guardian even if this process dies. */
+  /** @param send returns `undefined` if the message is already flushed, and so reaches the guardian even if this process dies. */
   constructor(send: (command: GuardianCommand) => Promise<void> | undefined) {
     this.send = send
   }
@@ -60,7 +60,7 @@ export class NodeGuard {
     return this.calls.size > 0
   }
 
-  /** Tells the deadline to a new guardian, which knows nothing yet. */
+  /** Resends the deadline after the guardian was replaced. */
   guardianChanged(): void {
     this.told = undefined
     this.update()
@@ -82,7 +82,7 @@ export class NodeGuard {
   private update(): void {
     const next = this.earliest()
     if (next?.killAt === this.told) return
-    // If there is no guardian, this fails harmlessly: `guardianChanged` tells the next one.
+    // Fails harmlessly if there is no guardian, because `guardianChanged` sends the deadline to the next one.
     this.tell(next)?.catch(() => undefined)
   }
 

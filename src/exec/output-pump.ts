@@ -19,7 +19,7 @@ export class OutputPump {
   private readonly pipes: readonly Readable[]
   private readonly send: (stream: OutputStream, bytes: Buffer) => void
   private unacknowledged = 0
-  /** Pieces of one stream that were read and not sent yet. Empty while nothing is on its way. */
+  /** Chunks of one stream that were read but not yet sent. Empty while nothing is in flight. */
   private gathered: Buffer[] = []
   private gatheredCredit = 0
   private gatheredFrom: OutputStream = 'stdout'
@@ -61,9 +61,9 @@ export class OutputPump {
   }
 
   /**
-   * Called at even intervals. If a pipe stays silent and open although all its writers are dead, another process has
-   * inherited it, and it would never end, so it is given up. The function counts calls instead of time: between two
-   * calls the event loop has read all there was, even if this process got no processor time for a second.
+   * Called at regular intervals. Closes pipes that stay open and idle after the command's processes have died, because another process
+   * has inherited them and EOF would never come. Counts calls rather than time: the event loop reads all available data between two
+   * calls, even if this process was starved of CPU for a second.
    */
   poll(): void {
     if (!this.writersAreDead) return

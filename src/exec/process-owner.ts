@@ -11,7 +11,7 @@ export interface ProcessFacts {
    * container.
    */
   readonly read: (pid: number) => { readonly parent: number; readonly alive: boolean } | undefined
-  /** `kill(pid, 0)`: asks the kernel, from which `hidepid` hides nothing. */
+  /** Uses `kill(pid, 0)`, which works despite `hidepid`. */
   readonly exists: (pid: number) => boolean
   readonly isMarked: (pid: number, marker: string) => boolean
   /** Whether this process sees the same pids as the GPU driver. */
@@ -34,9 +34,8 @@ const SYSTEM_FACTS: ProcessFacts = {
 }
 
 /**
- * Says to whom a process belongs that is known by its pid alone, from the GPU driver. Descendants of the guardian are
- * tasks, even if they have overwritten their environment. A process that cannot be read counts as foreign, and so does
- * a process of a task that a daemon started, as container runtimes do.
+ * Determines who owns a pid that the GPU driver reported. Descendants of the guardian are tasks, even if they have overwritten their
+ * environment. Unreadable processes count as foreign, and so do task processes started by a daemon, such as a container runtime.
  */
 export function processOwner(pid: number, owner: string, facts: ProcessFacts = SYSTEM_FACTS): ProcessOwner {
   if (pid === process.pid) return 'node'

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { environmentOf, listProcesses, type ProcessInfo, readProcess } from '../os/index.ts'
 import { EXECUTION_MARK, MARK_PREFIX } from './markers.ts'
 
-/** The processes at one instant. Their marks are read only when needed, and at most once each. */
+/** A snapshot of the machine's processes. Each one's markers are read lazily, at most once. */
 export class ProcessTable {
   readonly processes: readonly ProcessInfo[]
   private readonly byPid: ReadonlyMap<number, ProcessInfo>
@@ -30,7 +30,7 @@ export class ProcessTable {
     return this.marksOf(pid)?.includes(marker) === true
   }
 
-  /** Whether its marks cannot be read, as with a process of root or one that has ended. */
+  /** Whether the process's markers cannot be read, for example because it belongs to root or has exited. */
   isUnreadable(pid: number): boolean {
     return this.marksOf(pid) === undefined
   }
@@ -40,9 +40,7 @@ export class ProcessTable {
     return this.marksOf(pid)?.some((mark) => mark.startsWith(EXECUTION_MARK)) === true
   }
 
-  /**
-   * False when a process ended before its marks were read. Then it is unknown whose it was and whether it left a child.
-   */
+  /** False if a process exited before its markers were read, so that its owner and children are unknown. */
   get isComplete(): boolean {
     return this.complete
   }
@@ -64,11 +62,10 @@ let wanted: number[] | 'all' = []
 let next: Promise<ProcessTable> | undefined
 
 /**
- * Takes a table after this call. All callers in the same turn of the event loop share it: a table reads a few files per
- * process, and when a node stops, hundreds of executions search at once.
+ * Takes a fresh process snapshot. Callers in the same event loop iteration share it, because it reads several files per process and
+ * hundreds of executions search at once when a node stops.
  *
- * @param since pid of a process that was started a moment ago; the caller needs nothing older than that. `undefined`:
- *   all processes.
+ * @param since the pid of a recently started process; older processes may be omitted. `undefined` lists all processes.
  */
 export function takeProcessTable(since: number | undefined): Promise<ProcessTable> {
   if (since === undefined) wanted = 'all'

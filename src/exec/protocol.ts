@@ -21,7 +21,7 @@ export const executionIdSchema = z
   .transform((value) => value as ExecutionId)
 /** Never 0 or 1: `kill(-0)` signals the caller's own group, and `kill(-1)` every process on the machine. */
 export const pidSchema = z.number().int().min(2)
-/** Start of a process in clock ticks since boot. Together with the pid it names one process for good. */
+/** A process's start time in clock ticks since boot. With the pid, it identifies the process even if pids are reused. */
 export const startTicksSchema = z.number().int().min(0)
 
 const bootMsSchema = z.number().transform((value) => value as BootMs)
@@ -39,15 +39,15 @@ const runSchema = z.strictObject({
   cwd: z.string().optional(),
   env: z.record(z.string(), z.string()),
   deadline: deadlineSchema,
-  /** Its input is a pipe, for `feed`, instead of `/dev/null`. */
+  /** The command's stdin is a pipe that `feed` messages write to, instead of `/dev/null`. */
   fed: z.boolean(),
-  /** Its input is a pipe, for `input`, and the guardian tells how much of it was read. */
+  /** The command's stdin is a pipe that `input` messages write to, and the guardian reports how much was read. */
   input: z.literal(true).optional(),
   terminal: windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])) }).optional(),
   nice: z.int().optional(),
   client: z.strictObject({ name: z.string().regex(/^[\w-]+$/), isOwn: z.boolean() }).optional(),
   hasWrappers: z.literal(true).optional(),
-  /** It inherits no variable of the guardian. */
+  /** The command does not inherit the guardian's environment. */
   isIsolated: z.literal(true).optional(),
   limits: z
     .strictObject({ memoryMib: z.int().positive().optional(), cores: z.number().positive().optional() })
@@ -73,11 +73,11 @@ export const commandSchema = z.discriminatedUnion('kind', [
     executionId: executionIdSchema,
     bytes: bytesSchema.optional(),
   }),
-  /** What somebody types in the window of a command whose standard input is not on its terminal. */
+  /** Keystrokes for the command's terminal, when its stdin is not that terminal. */
   z.strictObject({ kind: z.literal('keys'), executionId: executionIdSchema, bytes: bytesSchema }),
-  /** The window in which somebody sees the command's terminal has another size. */
+  /** Resizes the command's terminal. */
   z.strictObject({ kind: z.literal('window'), executionId: executionIdSchema, ...windowSchema.shape }),
-  /** The guardian kills the node at `killAt`, unless another such command comes first. Without `killAt` it does not. */
+  /** Sets the time at which the guardian kills the node, replacing any earlier setting. Omitting `killAt` cancels it. */
   z.strictObject({
     kind: z.literal('guard-node'),
     killAt: bootMsSchema.optional(),
@@ -120,17 +120,17 @@ const endedSchema = z.strictObject({
   signal: z.string().optional(),
   cause: z.enum(['exited', 'killed-on-order', 'deadline', 'spawn-failed']),
   quiet: z.boolean(),
-  /** Processes that the guardian knows to have belonged to it. Missing when nothing was started. */
+  /** The known processes of the execution. Absent if nothing was started. */
   processes: z
     .array(z.strictObject({ pid: pidSchema, startTicks: startTicksSchema }))
     .max(LIMITS.execProcessesToldMax)
     .optional(),
-  /** What the command had left running, and what was ended for this reason. */
+  /** The processes that the command left running and that were therefore killed. */
   left: z
     .array(z.strictObject({ pid: pidSchema, command: z.string() }))
     .max(LIMITS.leftProcessesMax)
     .optional(),
-  /** When it is not terminated: the processes that could not be ended. */
+  /** If `quiet` is false: the processes that could not be killed. */
   remaining: z
     .array(z.strictObject({ pid: pidSchema, command: z.string(), isProtected: z.boolean() }))
     .max(LIMITS.leftProcessesMax)

@@ -1,8 +1,7 @@
 /**
- * A terminal for one command. The command gets the one side (`path`), and the guardian reads and writes the other.
+ * A pseudo-terminal for one command. The command opens the slave side (`path`), and the guardian uses the master side.
  *
- * The guardian keeps the command's side open as well, until nothing of the command is left. Otherwise the last output could be lost when the command
- * closes it.
+ * The guardian also keeps the slave side open until all of the command's processes have exited. Otherwise the last output could be lost.
  */
 
 import { closeSync, openSync, writeSync } from 'node:fs'
@@ -13,7 +12,7 @@ import type { CLibrary } from '../os/native/index.ts'
 
 const O_RDWR = 2
 const O_NOCTTY = 0o400
-/** A program that reads no keys lets the terminal fill up. It is tried again after this time. */
+/** Delay before retrying a write when the terminal's input buffer is full. */
 const RETRY_MS = 20
 
 export interface WindowSize {
@@ -21,13 +20,13 @@ export interface WindowSize {
   readonly rows: number
 }
 
-/** The command gets a terminal of its own, for these of its streams. The others are as without one. */
+/** Connects the listed streams of the command to a new pseudo-terminal. Its other streams are unaffected. */
 export interface TerminalStart extends WindowSize {
   readonly streams: readonly ('stdin' | 'stdout' | 'stderr')[]
 }
 
 export class PseudoTerminal {
-  /** What the command opens. */
+  /** The path of the slave side, which the command opens. */
   readonly path: string
   readonly output: Readable
   readonly keys: Writable
@@ -41,7 +40,7 @@ export class PseudoTerminal {
     const { master, path } = library.openTerminal()
     this.master = master
     this.path = path
-    // The guardian leads a session of its own, and must not take the terminal for it.
+    // O_NOCTTY: the guardian is a session leader, and must not acquire this terminal as its controlling terminal.
     this.slave = openSync(path, O_RDWR | O_NOCTTY)
     this.resize(size)
     this.output = new ReadStream(master)
@@ -55,7 +54,7 @@ export class PseudoTerminal {
     this.library.resize(this.master, columns, rows)
   }
 
-  /** Nothing of the command is left. `output` ends after what it still holds. */
+  /** Call this after all of the command's processes have exited. `output` ends once its buffered data is read. */
   close(): void {
     closeSync(this.slave)
     this.keys.destroy()

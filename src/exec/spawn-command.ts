@@ -13,7 +13,7 @@ import type { RunCommand as Message } from './protocol.ts'
 /** `wrappers` is a folder that comes first in `PATH`. */
 type RunCommand = Message & { readonly wrappers?: string }
 
-/** Each read of `process.env` asks the C library, and the guardian never changes it. */
+/** Copied once, because each read of `process.env` calls into libc and the guardian never changes its environment. */
 const OWN_ENVIRONMENT = { ...process.env }
 
 export interface SpawnedCommand extends StartedCommand {
@@ -23,7 +23,7 @@ export interface SpawnedCommand extends StartedCommand {
 }
 
 /**
- * Starts the command as the leader of a new session and process group. Its input is `/dev/null` unless it gets one.
+ * Starts the command as the leader of a new session and process group. Its stdin defaults to `/dev/null`.
  *
  * @param delegated see `Delegation.folder`.
  * @throws CodedError `exec.not_found`, `exec.spawn_failed`
@@ -47,7 +47,7 @@ export function spawnCommand(command: RunCommand, start: CommandStarter, delegat
   return { ...started, identity: { pid, startTicks } }
 }
 
-/** systemd-oomd kills a whole group, so a greedy command must not share one with the node and the other commands. */
+/** A command gets its own cgroup even without limits, because systemd-oomd kills whole cgroups and must spare the node and other commands. */
 function startUnlimited(
   command: RunCommand,
   start: CommandStarter,
@@ -57,7 +57,7 @@ function startUnlimited(
   try {
     return startLimited(command, {}, start, delegated)
   } catch {
-    // The command can do without a group. If the fault is its own, this reports it.
+    // Retry without a cgroup. If the command itself caused the failure, this throws again.
     return startProgram(command, start)
   }
 }
@@ -69,7 +69,7 @@ function startLimited(
   delegated: string | undefined,
 ): Omit<SpawnedCommand, 'identity'> {
   if (delegated === undefined) throw spawnFailed(command, 'this node has no control group for its limits')
-  // The shell that enters the group would drop such a variable.
+  // The wrapper shell that joins the cgroup would drop variables whose names are not identifiers.
   const odd = Object.keys(command.env).find((name) => !/^[A-Za-z_]\w*$/.test(name))
   if (odd !== undefined)
     throw spawnFailed(
@@ -80,7 +80,7 @@ function startLimited(
   try {
     controlGroup.create(limits, command.nice)
     const started = startProgram(command, (program) => {
-      // The shell could report a missing program only as output and an exit code.
+      // Check first, because the wrapper shell would report a missing program only through its output and exit code.
       accessSync(resolve(program.cwd ?? '.', program.path), constants.X_OK)
       const argv = controlGroup.entering(program.argv)
       return start({ ...program, path: argv[0], argv })
@@ -122,7 +122,7 @@ function startProgram(command: RunCommand, start: CommandStarter): StartedComman
   }
 }
 
-/** A command that cannot find an engine keeps its `PATH` as it is. */
+/** The wrappers are added to a command's `PATH` only if a container engine is on it. */
 const hasEngine = (path = USUAL_PATH): boolean =>
   path.split(':').some((folder) => ENGINE_NAMES.some((name) => isFile(join(folder, name))))
 

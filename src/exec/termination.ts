@@ -42,8 +42,8 @@ export interface ProcessCriteria {
   /** `NAME=value`, see `markers.ts`. */
   readonly marker: string
   /**
-   * Whether the group still belongs to the execution when its leader is gone. That holds right after the leader's end.
-   * Much later the number may name another group whose leader is gone as well, and then only the mark counts.
+   * Whether to trust the process group id after its leader has exited. That is safe right after the exit. Much later the id may have been
+   * reused by another leaderless group, so only the marker counts.
    */
   readonly groupOutlivesLeader: boolean
   readonly controlGroup?: CommandGroup | undefined
@@ -61,8 +61,8 @@ export interface ProcessCriteria {
 export type OrphanOwner = 'ours' | 'strange' | 'unclear'
 
 /**
- * How long after its start a leader's pid separates older processes from younger ones (`listProcesses`). No machine
- * starts so many processes in this time that the pids, at least 32,768, wrap around.
+ * For this long after the leader starts, pid order distinguishes newer processes from older ones (`listProcesses`). The pids, at least
+ * 32,768, cannot wrap around that fast.
  */
 const NEW_MS = 1000
 
@@ -153,7 +153,7 @@ export class ProcessSearch {
   }
 }
 
-/** Whether only a group or session connects the process to a leader that is gone, and its marks cannot be read. */
+/** Whether the process has unreadable markers and is in the group or session of a leader that has exited. */
 export function mayBelongTo(
   leader: ProcessIdentity | undefined,
   info: ProcessInfo,
@@ -190,7 +190,7 @@ export function signalsFor(
   ]
 }
 
-/** They take 113 ms. The time between KILL and the end of a lease is 250 ms, and KILL must come within it. */
+/** These rounds take 113 ms. SIGKILL must follow within the 250 ms between `killAt` and the end of the lease. */
 const TERM_ROUNDS = 7
 
 /**
@@ -208,5 +208,5 @@ export async function endProcesses(search: ProcessSearch, first?: ProcessScan): 
   return false
 }
 
-/** A killed process is gone within a millisecond, unless a driver is still freeing its memory. */
+/** Longest pause between kill rounds. A killed process exits within a millisecond, unless a driver is still freeing its memory. */
 const ROUND_MS = 50

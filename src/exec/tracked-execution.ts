@@ -88,12 +88,12 @@ export class TrackedExecution implements FedExecution {
     this.init.send({ kind: 'interrupt', executionId, graceMs: this.init.stopGraceMs })
   }
 
-  /** Whether the execution still waits for a guardian, so that nothing of it has left the node. */
+  /** Whether the execution has yet to be sent to a guardian. */
   get isWaiting(): boolean {
     return !this.isGuarded && this.result === undefined
   }
 
-  /** Whether nothing is left to end. The reader may still be busy. */
+  /** Whether the execution has ended. The reader may still be consuming its output. */
   get isOver(): boolean {
     return this.result !== undefined
   }
@@ -186,7 +186,7 @@ export class TrackedExecution implements FedExecution {
     })
   }
 
-  /** The guardian ended before the execution did. `leftover` says how far the node could end the rest. */
+  /** Called when the guardian died during the execution. `leftover` is the result of the node's own cleanup. */
   onGuardianLost(leftover: Leftover | undefined): void {
     const error = new CodedError('exec.guardian_lost').toShape()
     const { quiet, processes } = leftover ?? { quiet: false, processes: [] }
@@ -231,7 +231,7 @@ export class TrackedExecution implements FedExecution {
     }
   }
 
-  /** The end is awaited, so a reader that has stopped reading may not delay it forever. */
+  /** Bounds the time for draining output, so that a stalled reader cannot delay `ended` forever. */
   private limitDrain(): void {
     this.drainLimit ??= setTimeout(() => {
       this.pieces.length = 0

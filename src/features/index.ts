@@ -1,4 +1,4 @@
-/** features: the one list of the parts that plug into the core. Only the entries of the program and of the library import it. */
+/** features: the single list of the parts that plug into the core. Only the entry points of the program and the library import it. */
 
 import { CORE_CALLS } from '../node/control/index.ts'
 import { anywhereFeature } from './anywhere/index.ts'

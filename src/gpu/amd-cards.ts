@@ -1,6 +1,6 @@
 /**
- * The GPUs of the driver `amdgpu`, from the kernel's files: `/sys/class/drm` for the cards, and the topology of KFD, the
- * part of that driver which ROCm computes with. Only `sensorsOf` reads files that wake a sleeping card.
+ * Reads the GPUs of the `amdgpu` driver from sysfs: `/sys/class/drm` for the cards, and the topology of KFD, the driver's compute
+ * interface for ROCm. Only `sensorsOf` reads files that wake a sleeping card.
  */
 import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { LIMITS } from '../base/index.ts'
 
 export const DRM = 'sys/class/drm'
 export const KFD_NODES = 'sys/class/kfd/kfd/topology/nodes'
-/** libdrm's list of names. AMD's own packages have a newer one than the system. */
+/** libdrm's lists of GPU names. AMD's own packages ship a newer list than the system, so it comes first. */
 export const NAME_LISTS = ['opt/amdgpu/share/libdrm/amdgpu.ids', 'usr/share/libdrm/amdgpu.ids']
 
 /** Empty when the file cannot be read. */
@@ -53,7 +53,7 @@ interface KfdNode {
   readonly uniqueId: string | undefined
   readonly deviceId: string
   readonly renderNode: string
-  /** Such as `gfx1030`. Kernels before 5.15 do not tell it. */
+  /** Such as `gfx1030`. Kernels before 5.15 do not report it. */
   readonly architecture: string
   /** The memory that ROCm allocates from. */
   readonly poolBytes: number | undefined
@@ -76,7 +76,7 @@ export interface AmdCard {
   readonly files: readonly { readonly path: string; readonly group: number }[] | undefined
 }
 
-/** In the order of their addresses. */
+/** Sorted by PCI address. */
 export function amdCards(root: string): readonly AmdCard[] {
   const nodes = kfdNodes(root)
   const folders = new Map(
@@ -119,7 +119,7 @@ function kfdNodes(root: string): readonly KfdNode[] {
     const fields = fieldsOf(textIn(folder, 'properties'))
     const digits = (field: string): string => /^\d+$/.exec(fields.get(field) ?? '')?.[0] ?? '0'
     const number = (field: string): number => Number(digits(field))
-    // The other nodes are processors.
+    // KFD nodes without SIMD units are CPUs.
     if (number('simd_count') === 0) return []
     const [place, version] = [number('location_id'), number('gfx_target_version')]
     const [major, minor, step] = [
@@ -140,7 +140,7 @@ function kfdNodes(root: string): readonly KfdNode[] {
   })
 }
 
-/** Only a card has a board and memory chips of its own. Which of these files tells that depends on the card and the kernel. */
+/** Only a discrete card has its own board and memory chips. Which of these files shows that depends on the card and the kernel. */
 const isApu = (folder: string): boolean =>
   !['board_info', 'mem_busy_percent'].some((name) => existsSync(join(folder, name))) &&
   ['', 'unknown'].includes(textIn(folder, 'mem_info_vram_vendor'))
@@ -173,7 +173,7 @@ function filesOf(root: string, folder: string | undefined, kfd: KfdNode | undefi
   return paths.map((path) => ({ path, group: statSync(path, { throwIfNoEntry: false })?.gid ?? 0 }))
 }
 
-/** Opening the file would wake the card. */
+/** Only checks permissions, because opening the file would wake the card. */
 export function mayOpen(path: string): boolean {
   try {
     accessSync(path, constants.R_OK | constants.W_OK)

@@ -18,7 +18,7 @@ export class AmdDriver {
   private readonly root: string
   private readonly now: () => number
   private clients: readonly DrmClient[] = []
-  /** Both by PCI address. */
+  /** `sensors` and `seen` are keyed by PCI address. */
   private readonly sensors = new Map<string, Sensors & { readonly readAt: number }>()
   private readonly seen = new Map<string, { readonly device: Device; readonly at: number }>()
 
@@ -28,7 +28,7 @@ export class AmdDriver {
     this.now = now
   }
 
-  /** @param isForProof only KFD's list matters, so open files and sensors are not read again. */
+  /** @param isForProof only KFD's process list is needed, so open files and sensors are not read again. */
   sample(isForProof = false): DriverSample {
     const at = this.now()
     if (!isForProof) this.clients = drmClients(this.root)
@@ -101,7 +101,7 @@ export class AmdDriver {
       })
       return { value }
     }
-    // ROCm opens the render node too, which does not make a notebook a part of the desktop.
+    // ROCm opens the render node too, so a compute process counts as a graphics client only if it has drawn.
     const drawing = clients.filter(({ pid, hasDrawn }) => hasDrawn || !computing.has(pid))
     const isListed = kfd !== undefined && existsSync(join(this.root, KFD_PROCESSES))
     return {
@@ -121,8 +121,8 @@ function lost({ uuid, name, pci, memory, amd }: Device, reason: string): Device 
 }
 
 /**
- * An APU has two pools: "VRAM", which the firmware takes from the machine's memory for good, and GTT, which it shares with
- * the machine. ROCm allocates from only one of them, so they are never added.
+ * An APU has two pools: "VRAM", which the firmware permanently reserves from system memory, and GTT, which is shared with the system.
+ * ROCm allocates from only one of them, so they are never summed.
  */
 function memoryOf(
   root: string,

@@ -1,6 +1,6 @@
 /**
- * The programs on AMD GPUs. KFD lists those of all accounts that compute with ROCm. All others are found by their open
- * files (`Documentation/gpu/drm-usage-stats.rst` of Linux), which only their own account and root can read.
+ * The processes on AMD GPUs. KFD lists the ROCm compute processes of all accounts. Other processes are found by their open files
+ * (`Documentation/gpu/drm-usage-stats.rst` of Linux), which only their own account and root can read.
  */
 import { readlinkSync } from 'node:fs'
 import { join } from 'node:path'
@@ -53,12 +53,12 @@ export interface DrmClient {
   /** The PCI address of its GPU. */
   readonly address: string
   readonly vramBytes: number
-  /** Memory of the machine that the GPU uses for the client. */
+  /** System memory that the GPU uses for the client. */
   readonly gttBytes: number
   readonly hasDrawn: boolean
 }
 
-/** A client that several processes have open counts for the last of them, because logind opens it for the compositor. */
+/** A DRM client shared by several processes is attributed to the highest pid, because logind opens it for the compositor. */
 export function drmClients(root: string): readonly DrmClient[] {
   const clients = new Map<string, DrmClient>()
   for (const { pid, descriptor } of openDevices(root)) {

@@ -1,6 +1,6 @@
 /**
- * Collects what the probes read on this machine, so that the owner of a GPU can send it and a test can play it back. Only
- * files and lines that are named here are taken. Ids of devices and names of programs are replaced, each always by the same text.
+ * Captures what the probes read on this machine, so that the owner of a GPU can send it in and a test can replay it. Only the files and
+ * lines listed here are included. Device ids and program names are replaced with consistent aliases.
  */
 import { release } from 'node:os'
 import { join } from 'node:path'
@@ -17,14 +17,14 @@ export interface GpuCapture {
   /** The results of the probes. */
   readonly nvidia: DriverSample
   readonly amd: DriverSample
-  /** Both by their path below the root. A device file that the account may open is there as an empty file. */
+  /** `files` and `links` are keyed by their path below the root. A device file that the account may open appears as an empty file. */
   readonly files: Readonly<Record<string, string>>
   readonly links: Readonly<Record<string, string>>
-  /** Files were left out at `gpuCaptureFilesMax`. */
+  /** Whether files were omitted because of the limit `gpuCaptureFilesMax`. */
   readonly isCut: boolean
 }
 
-/** A path, of which each part is a pattern. */
+/** A base folder, followed by one regular expression per path segment. */
 type Wanted = readonly string[]
 
 const CARD = [DRM, 'card\\d+']
@@ -48,7 +48,7 @@ const DEVICE_FILES: readonly Wanted[] = [
 ]
 /** `drm-client-name` is left out, because a program chooses it. */
 const CLIENT_LINE = /^drm-(driver|pdev|client-id|(engine|cycles|memory|total|shared|resident)-[\w-]+):/
-/** Their names tell nothing about a person, and much about a desktop. */
+/** Program names that are not anonymized, because they describe the desktop and reveal nothing personal. */
 const PUBLIC_PROGRAMS =
   /^(Xorg|Xwayland|gnome-shell|kwin_wayland|kwin_x11|plasmashell|sway|Hyprland|gamescope|systemd|systemd-logind|ollama|llama-server|python[\d.]*)$/
 
@@ -68,7 +68,7 @@ export async function captureGpus(settings: {
   const { files, links } = amd.state === 'silent' ? { files: [], links: [] } : readTree(root, aliases)
   return {
     format: 1,
-    // The rest of a kernel's name is chosen by whoever has built it.
+    // Only the version number is kept, because the rest of a kernel's release name is chosen by whoever built it.
     system: `${process.platform} ${/^[\d.]*/.exec(release())?.[0]} ${process.arch}`,
     nvidia: aliases.inSample(nvidia, root),
     amd: aliases.inSample(amd, root),
@@ -122,7 +122,7 @@ function pathsOf(root: string, [first = '', ...parts]: Wanted): readonly string[
   return paths
 }
 
-/** Numbers what it replaces. A hash would let anybody who knows the original recognise it. */
+/** Replaces ids and names with sequential numbers. A hash would let anybody who knows the original recognise it. */
 class Aliases {
   private readonly ids = new Map<string, number>()
   private readonly programs = new Map<string, number>()
@@ -142,7 +142,7 @@ class Aliases {
     const replace = (key: string, value: unknown): unknown => {
       if (key === 'uuid') return this.ofUuid(value as Device['uuid'])
       if (typeof value !== 'string') return value
-      // The name of a device is a fact, so a `name` that is a text belongs to a process.
+      // A device's `name` is a `Fact` object, so a `name` that is a string belongs to a process.
       if (key === 'name') return this.ofProgram(value)
       if (key === 'path' && value.startsWith(root)) return join('/', value.slice(root.length))
       if (key === 'reason') return value.replace(/\/[^:]*\//g, '…/')
@@ -151,14 +151,14 @@ class Aliases {
     return JSON.parse(JSON.stringify(sample, replace)) as DriverSample
   }
 
-  /** A PCI address, which stands in for a missing id, stays. */
+  /** A PCI address that is used in place of a missing id is not replaced. */
   private ofUuid(uuid: Device['uuid']): Device['uuid'] {
     if (!('value' in uuid) || uuid.value.includes(':')) return uuid
     const [, prefix = '', id = ''] = /^((?:GPU-|MIG-)*)(.*)/.exec(uuid.value) ?? []
     return { value: prefix + this.ofId(id) }
   }
 
-  /** Hex digits of the same form. Zero means that a device has no id, and stays. */
+  /** Returns a hex alias in the same format. An all-zero id means that the device has none, and is not replaced. */
   private ofId(id: string): string {
     if (/^0+$/.test(id)) return id
     const number = numberOf(this.ids, id).toString(16).padStart(4, '0')

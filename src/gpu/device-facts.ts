@@ -1,6 +1,6 @@
 /**
- * Facts that the driver reports about one device, except for its users. Each is declared once, with its schema and the
- * question to NVML. `device` is NVML's handle, and the numbers are those of the header `nvml.h`.
+ * Facts that the driver reports about one device, except for its processes. Each is declared once, with its schema and its NVML query.
+ * `device` is NVML's handle, and the constants are from `nvml.h`.
  */
 import { freemem, totalmem } from 'node:os'
 import { z } from 'zod'
@@ -24,7 +24,7 @@ const factOf = <Schema extends z.ZodType>(
   ask,
 })
 
-/** Reasons why a device runs slower than it could, as far as they tell something about the device. */
+/** The clock throttle reasons that say something about the condition of the device. */
 const SLOWDOWNS = ['power_cap', 'hardware', 'software_thermal', 'hardware_thermal', 'power_brake'] as const
 
 const GPU_SENSOR = 0
@@ -89,7 +89,7 @@ export const CONDITION = {
   /** Clock of the multiprocessors (SM). */
   clockMhz: factOf(count, (library, device) => clockOf(library, device, 'multiprocessors')),
   memoryClockMhz: factOf(count, (library, device) => clockOf(library, device, 'memory')),
-  /** Used since the driver was loaded. */
+  /** Energy consumed since the driver was loaded, in millijoules. */
   energyMj: factOf(count, energyOf),
   memoryTemperatureC: factOf(z.int(), (library, device) =>
     signedField(library, device, MEMORY_TEMPERATURE_FIELD),
@@ -110,13 +110,13 @@ const memory = z.strictObject({
   totalBytes: count,
   /** Everything that is not free, including the memory that the driver reserves for itself. */
   usedBytes: count,
-  /** Missing when the driver is too old to tell. */
+  /** Missing when the driver is too old to report it. */
   reservedBytes: count.optional(),
-  /** The device has no memory of its own, so these are the metrics of the machine. */
+  /** The device has no dedicated memory, so these values describe system memory. */
   isSystems: z.literal(true).optional(),
 })
 type Memory = z.output<typeof memory>
-/** Memory of a whole device, or of one part of a divided device. */
+/** Memory of a whole device, or of one MIG instance. */
 export const memorySchema = fact(memory)
 
 type FactTable = Readonly<Record<string, FactOf<z.ZodType>>>
@@ -144,7 +144,7 @@ export function memoryOf(library: NvmlLibrary, device: DeviceHandle): Fact<Memor
   const memory = new BigUint64Array(3)
   const code = library.call('nvmlDeviceGetMemoryInfo', device, memory)
   if (code === NVML_SUCCESS) return { value: { totalBytes: Number(memory[0]), usedBytes: Number(memory[2]) } }
-  // An integrated GPU (GB10, Jetson) has no memory of its own, and reports the question as not supported.
+  // An integrated GPU (GB10, Jetson) has no dedicated memory, and returns "not supported" for this query.
   if (code === NVML_ERROR.notSupported)
     return { value: { totalBytes: totalmem(), usedBytes: totalmem() - freemem(), isSystems: true } }
   return absence(library, 'nvmlDeviceGetMemoryInfo', code)
@@ -289,7 +289,7 @@ function energyOf(library: NvmlLibrary, device: DeviceHandle): Fact<number> {
   )
 }
 
-/** The use of the encoder or decoder for video. The driver also reports over which time it has measured. */
+/** Utilization of the video encoder or decoder. The driver also returns its sampling period, which is ignored. */
 function coderOf(library: NvmlLibrary, device: DeviceHandle, name: NvmlFunction): Fact<number> {
   const [percent, periodUs] = [new Uint32Array(1), new Uint32Array(1)]
   return ask(library, name, [device, percent, periodUs], () => percent[0] ?? 0)

@@ -1,14 +1,12 @@
 /**
- * The GPU driver as the node sees it. The driver is asked through the probe process, with a time limit. Without a
- * driver this costs almost nothing.
+ * The node's client for a GPU driver. It queries the driver through the probe process, with a timeout. Without a driver this costs almost
+ * nothing.
  *
- * Polls of the driver are shared. A caller that asks during a look gets the result of the next one, because the current
- * poll may have begun before the caller's question. So a thousand questions per second cost no more than one poll after
- * another.
+ * Polls of the driver are shared. A caller that arrives during a poll gets the result of the next poll, because the current one began
+ * before the call. So a thousand calls per second cost no more than back-to-back polls.
  *
- * A probe that does not answer in time is killed, and the next poll starts a new one. A process that waits inside a
- * driver may not end even then. While it exists no other probe is started, and the driver counts as silent, so at most
- * one process hangs in it.
+ * A probe that times out is killed, and the next poll starts a new one. A process that is blocked inside a driver may survive even that.
+ * While it exists no other probe is started and the driver counts as `silent`, so at most one process hangs in the driver.
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -27,7 +25,7 @@ const UNUSABLE_RETRY_MS = 30_000
 
 interface ProbeClientInit {
   readonly logger: Logger
-  /** Replaces the usual time limit, so that tests need not wait as long. */
+  /** Overrides the default timeout, so that tests need not wait as long. */
   readonly answerMsMax?: number
 }
 
@@ -41,10 +39,10 @@ interface Driver {
 class ProbeClient {
   private readonly init: ProbeClientInit
   private readonly driver: Driver
-  /** Whether the next poll serves only proofs. */
+  /** Whether all callers of the next poll need only the list of compute processes. */
   private isForProof = true
   private probe: ProbeProcess | undefined
-  /** Settles when a killed probe has ended. `undefined` when none is left. */
+  /** Settles when the killed probe has exited. `undefined` when no killed probe is still running. */
   private hanging: Promise<void> | undefined
   private running: Promise<DriverSample> | undefined
   private next: Promise<DriverSample> | undefined
@@ -56,7 +54,7 @@ class ProbeClient {
     this.driver = driver
   }
 
-  /** Whether there is a driver to ask. It may be called often. */
+  /** Whether a usable driver is loaded. Cheap enough to call often. */
   get isThere(): boolean {
     if (this.stopped) return false
     if (this.unusable !== undefined && performance.now() < this.unusable.until) return false
@@ -64,9 +62,9 @@ class ProbeClient {
   }
 
   /**
-   * Polls the driver after this call. Never rejects. Answers within `gpuAnswerMsMax`, or twice that if another poll
-   * has to finish first.
-   * @param isForProof the caller needs only the processes that compute.
+   * Returns the result of a poll that starts after this call. Never rejects. Resolves within `gpuAnswerMsMax`, or twice that if another
+   * poll has to finish first.
+   * @param isForProof the caller needs only the compute processes.
    */
   sample(isForProof = false): Promise<DriverSample> {
     this.isForProof &&= isForProof
@@ -137,7 +135,7 @@ class ProbeClient {
 
 /** NVIDIA's driver. */
 export class DriverClient extends ProbeClient {
-  /** `library` replaces the system's own. It is then used even if the kernel knows of no driver. */
+  /** `library` overrides the system's NVML library, and is used even if no kernel driver is loaded. */
   constructor({ library, ...init }: ProbeClientInit & { readonly library: string | undefined }) {
     super(init, {
       source: { library: library ?? DEFAULT_LIBRARY, kernelFolder: KERNEL_FOLDER },
@@ -154,7 +152,7 @@ export class AmdClient extends ProbeClient {
       source: { amdRoot: root },
       // A running probe reports a card that has vanished as lost.
       isLoaded: (hasProbe) => hasProbe || amdFolders(root).length > 0,
-      // The probe itself lets each card sleep, so asking costs no power.
+      // The AMD probe avoids waking a sleeping card, so polling costs no power.
       power: () => 'always-on',
     })
   }

@@ -5,7 +5,7 @@ import { CONDITION, memorySchema, NATURE, schemasOf } from './device-facts.ts'
 import { type Absence, count, fact, text } from './fact.ts'
 
 const processSchema = z.strictObject({
-  /** Process id in the first pid namespace of the machine, as the driver reports it. */
+  /** Process id in the machine's root pid namespace, as the driver reports it. */
   pid: count,
   /** Missing when the driver does not report memory per process. */
   usedBytes: count.optional(),
@@ -23,7 +23,7 @@ export const PCI_PATHS = ['board', 'switch', 'switches', 'host_bridge', 'numa_no
 const instanceSchema = z.strictObject({
   uuid: fact(text),
   name: fact(text),
-  /** The driver's number of the part, within its device. */
+  /** The driver's id of the MIG instance within its device. */
   number: fact(count),
   memory: memorySchema,
   processes,
@@ -49,7 +49,7 @@ const factsSchema = z.strictObject({
   index: count,
   ...schemasOf(NATURE),
   ...schemasOf(CONDITION),
-  /** The part of the time, from 0 to 1, in which tensor cores worked. */
+  /** The fraction of time in which tensor cores were active, from 0 to 1. */
   tensorActive: fact(z.number()),
   memory: memorySchema,
   /** Processes with a compute context (CUDA, OptiX) on the device. */
@@ -58,10 +58,7 @@ const factsSchema = z.strictObject({
   graphics: processes,
   /** Critical errors since the previous poll, as NVIDIA's error numbers (Xid). */
   xids: fact(z.array(count).max(LIMITS.gpuXidsMax).readonly()),
-  /**
-   * Whether the device is divided (MIG), and its parts. Each part is used as a device of its own, and the whole device
-   * is not.
-   */
+  /** Whether the device is partitioned with MIG, and its instances. Each instance is then used as a device, instead of the whole GPU. */
   mig: fact(
     z.strictObject({
       isEnabled: z.boolean(),
@@ -106,7 +103,7 @@ export type Device = Readonly<z.output<typeof deviceSchema>>
 export type MigInstance = Readonly<z.output<typeof instanceSchema>>
 export type DeviceProcess = Readonly<z.output<typeof processSchema>>
 
-/** A device about which only the reason for the missing facts is known. */
+/** A placeholder device whose facts are all missing for the same reason. */
 export function deviceWithout(index: number, all: Absence): Device {
   const facts = Object.keys(factsSchema.shape).map((name) => [name, all])
   return { ...Object.fromEntries(facts), index }

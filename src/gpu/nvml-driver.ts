@@ -1,12 +1,11 @@
 /**
- * Asks NVIDIA's library, in the process that may hang with it (`probe-main.ts`). The library is opened at the first
- * poll and stays open, because opening it wakes sleeping devices and takes seconds when no other process keeps them
- * awake. It is opened again when the kernel's list of devices has changed, or when a device was lost or failed, because
- * an open library never finds another device. While a device stays lost, reopening becomes rarer, so that the other
- * devices do not pay for it at each poll.
+ * Queries NVML inside the probe process (`probe-main.ts`), where a call may hang. The library is opened at the first poll and stays open,
+ * because opening it wakes sleeping devices and takes seconds when no other process keeps them awake. It is reopened when the kernel's
+ * device list has changed, or a device was lost or failed, because an open library never discovers new devices. While a device stays
+ * lost, reopening backs off, so that it does not slow down every poll of the other devices.
  *
- * At the end of an execution the node polls every few milliseconds to see which processes use the devices. So the
- * processes are read at each poll, the constant facts once after opening, and the changing facts at intervals.
+ * At the end of an execution the node polls every few milliseconds to see which processes use the devices. So processes are read at each
+ * poll, constant facts once after opening, and changing facts at intervals.
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -45,7 +44,7 @@ interface Known {
 
 interface Opened {
   readonly library: NvmlLibrary
-  /** The kernel's list of devices at that time. */
+  /** The kernel's device list when the library was opened. */
   readonly listing: string
   readonly events: NvmlEvents
   readonly gpm: NvmlGpm
@@ -146,8 +145,8 @@ function scanThrough(opened: Opened, now: number): DriverSample {
 }
 
 /**
- * Under WSL2 the library answers "unknown error" for every device when it is asked for processes, instead of reporting
- * the question as not supported. If only one device answers like that, it has a real problem.
+ * Under WSL2 the process query returns "unknown error" for every device, instead of "not supported". If only one of several devices
+ * returns it, that device has a real problem.
  */
 function withoutAccounts(library: NvmlLibrary, sample: DriverSample): DriverSample {
   if (sample.state !== 'ready') return sample
@@ -228,7 +227,7 @@ function migOf(library: NvmlLibrary, device: DeviceHandle): Device['mig'] {
   const length = Math.min(places.value, LIMITS.gpuDevicesMax)
   const instances = Array.from({ length }, (_, place): readonly MigInstance[] => {
     const handle = new BigUint64Array(1)
-    // The device could be divided further, so some places are empty.
+    // Some MIG slots are empty when the device is not fully partitioned.
     if (library.call('nvmlDeviceGetMigDeviceHandleByIndex', device, place, handle) !== NVML_SUCCESS) return []
     const instance = handle[0] ?? 0n
     return [

@@ -1,8 +1,7 @@
 /**
- * Critical errors (Xid) that the driver reports. The library has only one function for them, and it can wait. It does
- * not have to: the driver collects events in a set that stays open between two polls, and each poll takes them out with
- * a waiting time of 0. So no thread has to wait inside the driver, and only events that happen while the library is
- * closed are lost.
+ * Critical errors (Xid) that the driver reports. NVML offers only a blocking function for them. The driver collects events in a set that
+ * stays open between polls, and each poll drains the set with a timeout of 0. So no thread blocks inside the driver, and only events that
+ * happen while the library is closed are lost.
  */
 import { LIMITS } from '../base/index.ts'
 import type { Device } from './driver-sample.ts'

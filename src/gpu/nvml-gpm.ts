@@ -1,6 +1,6 @@
 /**
- * How busy the tensor cores are. The library tells this for devices from Hopper on: it compares two samples, so the
- * first poll of a device has no value. Each device keeps its last sample until the library is closed.
+ * Tensor core utilization, which NVML reports for Hopper and later devices. It is computed from two samples, so the first poll of a
+ * device has no value. Each device keeps its last sample until the library is closed.
  */
 import type { Fact } from './fact.ts'
 import { NVML_SUCCESS } from './nvml-codes.ts'
@@ -29,7 +29,7 @@ export class NvmlGpm {
     this.library = library
   }
 
-  /** The part of the time since the last call in which tensor cores worked, from 0 to 1. */
+  /** The fraction of time since the last call in which tensor cores were active, from 0 to 1. */
   tensorActive(device: DeviceHandle): Fact<number> {
     const refusal = this.refusals.get(device)
     if (refusal !== undefined) return refusal

@@ -1,4 +1,4 @@
-/** Reads the processes of a device. The answer has three versions, which the header does not describe completely. */
+/** Reads the processes of a device. The result has three layouts, which `nvml.h` does not describe completely. */
 import { assert, LIMITS } from '../base/index.ts'
 import type { Device, DeviceProcess } from './driver-sample.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
@@ -49,8 +49,8 @@ function nameOf(library: NvmlLibrary, pid: number): Pick<DeviceProcess, 'name'> 
 }
 
 /**
- * Reads `count` entries. Their length is derived from the buffer itself. With a wrong length every second pid would be
- * part of an amount of memory, and no document lists the driver versions that write longer entries.
+ * Reads `count` entries. The entry size is detected from the buffer, because no document lists the driver versions that write longer
+ * entries. With a wrong size, every second pid would be read from a memory field.
  */
 function readProcesses(buffer: Uint8Array, count: number, entryBytes: number): readonly DeviceProcess[] {
   const length = lengthOfEntries(buffer, count, entryBytes)
@@ -66,8 +66,7 @@ function lengthOfEntries(buffer: Uint8Array, count: number, entryBytes: number):
   const end = count * LONGER_ENTRY_BYTES
   const isWritten = (from: number, to: number): boolean =>
     buffer.subarray(from, to).some((byte) => byte !== UNTOUCHED)
-  // If bytes were written after the longest possible answer, the driver has used the buffer as scratch space, so only
-  // the length in the header can be used.
+  // Bytes written beyond the longest possible result mean that the driver used the buffer as scratch space, so the entry size from `nvml.h` is assumed.
   const isLonger = isWritten(count * entryBytes, end) && !isWritten(end, end + LONGER_ENTRY_BYTES)
   return isLonger ? LONGER_ENTRY_BYTES : entryBytes
 }

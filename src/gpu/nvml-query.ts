@@ -1,4 +1,4 @@
-/** Asks the library one question. The answer is a fact: the value, or the reason why it is missing. */
+/** Helpers for a single NVML query. Each returns a `Fact`: the value, or the reason why it is missing. */
 import { LIMITS } from '../base/index.ts'
 import type { Absence, Fact } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'

@@ -26,7 +26,7 @@ async function openDriver(): Promise<{ sample(isForProof: boolean): DriverSample
       'amdRoot' in source
         ? new (await import('./amd-driver.ts')).AmdDriver(source.amdRoot)
         : new (await import('./nvml-driver.ts')).NvmlDriver(source)
-    // The probe is ended by KILL, after which Node writes no compile cache, so it is written here for the next one.
+    // The probe is ended by SIGKILL, so Node cannot write its compile cache on exit. It is flushed here for the next probe.
     flushCompileCache()
     return driver
   } catch (thrown) {

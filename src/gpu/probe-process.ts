@@ -11,7 +11,7 @@ const SMALL_HEAP = ['--max-semi-space-size=1', '--max-old-space-size=64']
 
 export type ProbeSource = NvmlSource | { readonly amdRoot: string }
 
-/** One process of the probe, which answers one question at a time. */
+/** One probe process, which serves one request at a time. */
 export class ProbeProcess {
   /** Never rejects. */
   readonly ended: Promise<void>
@@ -22,7 +22,7 @@ export class ProbeProcess {
 
   constructor(source: ProbeSource, logger: Logger) {
     this.child = spawn(process.execPath, [...SMALL_HEAP, PROGRAM, JSON.stringify(source)], {
-      // In a session of its own the probe does not get the Ctrl-C that is meant for the node.
+      // In its own session, the probe does not receive the Ctrl-C that is meant for the node.
       detached: true,
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       serialization: 'json',

@@ -66,7 +66,7 @@ async function ofNvidiaModule({ root }: SystemGpusInit): Promise<readonly System
   return gpus
 }
 
-/** By PCI vendor. Other entries are the consoles of servers and the displays of virtual machines. */
+/** Keyed by PCI vendor id. Devices of other vendors are server consoles and displays of virtual machines. */
 const MAKERS: Readonly<Record<string, string>> = { '0x1002': 'AMD', '0x8086': 'Intel', '0x10de': 'NVIDIA' }
 
 async function ofDrm({ root }: SystemGpusInit): Promise<readonly SystemGpu[]> {

@@ -1,7 +1,4 @@
-/**
- * Checks a result that its worker has signed. The order of the checks is that of the old server, because the first
- * failure is reported.
- */
+/** Verifies a result that its worker has signed. The checks run in the legacy server's order, because the first failure is reported. */
 import { type deliverRequest, ROUTE_REFUSALS, type ValueOf } from '../contract/index.ts'
 import { blake3Hex } from './blake3.ts'
 import { verifyEd25519 } from './node-signature.ts'

@@ -1,7 +1,4 @@
-/**
- * Tells the audit log of the requests that change the members of the mesh or what they may do. Heartbeats, messages and the leases of a client are
- * its daily work, and are left out.
- */
+/** Audits the requests that change the mesh's nodes or their permissions. Heartbeats, messages and a client's own leases are routine, and are not recorded. */
 import { toCodedError } from '../base/index.ts'
 import type { Call } from './endpoint.ts'
 import type { EnrolHandler } from './enrol-endpoint.ts'
@@ -15,7 +12,7 @@ export interface HttpAudit {
   ): void
 }
 
-/** A client in a loop, or a stranger who guesses, must not displace the rare changes from the audit log. */
+/** A looping client, or an attacker guessing tokens, must not push the rare changes out of the audit log. */
 const FREQUENT: ReadonlySet<string> = new Set(['client.join', 'client.leave'])
 
 async function recorded<Answer>(

@@ -36,7 +36,7 @@ interface AuthenticationParts extends Credentials {
   readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
 }
 
-/** Where two roles share a token, the earlier one counts. */
+/** If two roles share a token, the role listed first wins. */
 const ORDER = ['mesh', 'worker', 'submitter', 'admin'] as const satisfies readonly Role[]
 
 export class Authentication {
@@ -60,7 +60,7 @@ export class Authentication {
       const { isOwnAccount, mayBeGuest } = this.parts
       if (socket !== undefined && (await mayBeGuest?.(socket))) throw new Refused(REFUSALS.guest)
       if (isOwnAccount === undefined) return caller
-      // A proxy such as `tailscale serve` runs as root, and speaks for other machines.
+      // A proxy such as `tailscale serve` runs as root but forwards requests from other machines, so its account proves nothing.
       if (socket !== undefined && !isRelayed(headers) && (await isOwnAccount(socket))) return caller
       throw new Refused(REFUSALS.otherAccount)
     }
@@ -96,7 +96,7 @@ export const isProtected = ({ secrets, signatureKeys }: Credentials): boolean =>
 
 const LOCAL_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i
 
-/** Whether a request was sent to an address, or to no name of another machine. */
+/** Whether the Host header is missing, `localhost` or an IP address, rather than a domain name. */
 export const isLocalName = (host: string | undefined): boolean =>
   host === undefined || host === '' || LOCAL_HOST.test(host)
 
@@ -105,8 +105,8 @@ export const isRelayed = (headers: IncomingHttpHeaders): boolean =>
   isForwarded(headers) || !isLocalHost(headers.host || 'localhost')
 
 /**
- * Refuses requests with a foreign host name. A web page in a browser on this machine can reach loopback through a
- * domain name that points to it, but it cannot hide that name.
+ * Refuses a foreign Host header, against DNS rebinding: a web page in a local browser can reach loopback through a domain name, but
+ * cannot hide that name.
  *
  * @throws Refused 403
  */

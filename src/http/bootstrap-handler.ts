@@ -1,7 +1,7 @@
 /**
- * Exchanges a bootstrap token, which works once in the whole mesh, for the mesh token. Two flaws of the old server are
- * not kept (ADR 0023): a wrong token does not close the exchange for others, it only makes its sender wait after some
- * attempts. And a deadline that had already passed when the node started counts as passed.
+ * Exchanges a bootstrap token, which works once in the whole mesh, for the mesh token. It avoids two flaws of the legacy server (ADR
+ * 0023): wrong tokens only rate-limit their sender instead of closing the exchange for everyone, and a deadline that passed before the
+ * node started is still enforced.
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { type Clock, LIMITS, type UnixMs, unixMs } from '../base/index.ts'

@@ -1,6 +1,6 @@
 /**
- * Memory for bodies, counted over all connections, because with a limit per body alone a thousand clients could hold a
- * thousand bodies. A client that finds no space is told to retry. There is no queue, since a queue could grow.
+ * A memory budget for bodies across all connections, because with only a per-body limit a thousand clients could hold a thousand bodies.
+ * When the budget is exhausted, clients are told to retry. There is no queue, since a queue could grow.
  */
 export class ByteBudget {
   private readonly bytesMax: number
@@ -10,7 +10,7 @@ export class ByteBudget {
     this.bytesMax = bytesMax
   }
 
-  /** Reserves space. @returns whether there was enough; if so, the caller has to give it back. */
+  /** Reserves `bytes`. @returns whether the budget had enough; if so, the caller must call `giveBack` later. */
   take(bytes: number): boolean {
     if (this.taken + bytes > this.bytesMax) return false
     this.taken += bytes

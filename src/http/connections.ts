@@ -1,7 +1,6 @@
 /**
- * Limits the number of connections. Any client can open many and stay silent, so at the limit new clients are not
- * refused. Instead the connection is closed that has been idle longest; its client can connect again. A connection
- * whose request is being answered is never closed.
+ * Limits the number of connections. Any client can open many and stay silent, so at the limit the longest-idle connection is closed
+ * instead of refusing new clients; its client can reconnect. A connection whose request is being answered is never closed.
  */
 import type { Server, Socket } from 'node:net'
 import { LIMITS } from '../base/index.ts'
@@ -32,12 +31,12 @@ export class Connections {
     })
   }
 
-  /** The whole request was received. */
+  /** Call when the whole request has been received. */
   busy(socket: Socket): void {
     this.waiting.delete(clientEnd(socket))
   }
 
-  /** The answer was sent. */
+  /** Call when the response has been sent. */
   idle(socket: Socket): void {
     if (!socket.destroyed) this.waiting.set(clientEnd(socket), socket)
   }
@@ -48,7 +47,7 @@ export class Connections {
   }
 }
 
-/** The text is expensive to build, and needed twice per request. */
+/** Caches each socket's key, which is expensive to build and needed twice per request. */
 const ends = new WeakMap<Socket, string>()
 
 function clientEnd(socket: Socket): string {

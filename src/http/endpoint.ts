@@ -11,13 +11,13 @@ export interface Call {
   readonly contentType: string | undefined
   readonly headers: IncomingHttpHeaders
   readonly query: URLSearchParams
-  /** Whether the request may come from the task of a guest, which gets nothing for being on loopback. */
+  /** Whether the request may come from a guest's task, which is not trusted merely because it connects over loopback. */
   mayBeGuest(): Promise<boolean>
   /**
    * Reads the body. Call it once.
    *
    * @returns `too-long` when the body exceeds `bytesMax`.
-   * @throws Refused 503 when the bodies of other requests take all the space.
+   * @throws Refused 503 when other requests have exhausted the memory budget for bodies.
    */
   body(bytesMax: number): Promise<Buffer | 'too-long'>
 }

@@ -14,7 +14,7 @@ import { type MetricsParts, metricsEndpoints } from './metrics-endpoints.ts'
 import { type RegistryOptions, registryHandlers } from './registry-handlers.ts'
 import { type WordsHandler, wordsEndpoints } from './words-endpoints.ts'
 
-/** Settings of the older contract. */
+/** Settings of the legacy API. */
 export interface LegacyOptions extends RegistryOptions {
   /** Largest body of a request, in bytes. */
   readonly bodyBytesMax: number
@@ -33,9 +33,9 @@ export interface LegacyParts extends Credentials {
 
 export function endpointsOf(parts: {
   readonly enrol: EnrolHandler
-  /** When absent, machines cannot join with three words. */
+  /** When absent, machines cannot join with a three-word code. */
   readonly words?: WordsHandler | undefined
-  /** When absent, the older contract is switched off. */
+  /** When absent, the legacy API is disabled. */
   readonly legacy?: LegacyParts | undefined
   /** When absent, there are no routes for Prometheus. */
   readonly metrics?: MetricsParts | undefined

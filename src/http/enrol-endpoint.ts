@@ -9,7 +9,7 @@ import { jsonReply } from './reply.ts'
 import { WrongProofLimit } from './wrong-proof-limit.ts'
 
 /**
- * Decides about an enrolment. The façade only passes it on.
+ * Accepts or refuses an enrolment. The façade only forwards the request.
  *
  * @throws CodedError `enrol.*`, `authority.*`
  */

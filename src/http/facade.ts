@@ -37,29 +37,29 @@ export interface Facade {
 interface Where {
   readonly host: string
   readonly port: number
-  /** Without a secret, the routes of the older contract are missing on this address, instead of an error. */
+  /** If no secret is configured, listen on this address without the legacy routes instead of failing. */
   readonly isLegacyOptional?: boolean
 }
 
 export interface FacadeParts {
   readonly enrol: EnrolHandler
-  /** When absent, machines cannot join with three words. */
+  /** When absent, machines cannot join with a three-word code. */
   readonly words?: WordsHandler | undefined
-  /** When absent, the routes of the older contract are switched off, and their paths are unknown. */
+  /** When absent, the legacy routes are disabled, and their paths are treated as unknown. */
   readonly legacy?: LegacyParts | undefined
   /** When absent, there are no routes for Prometheus. */
   readonly metrics?: MetricsParts | undefined
-  /** Limit for the requests of each client. When absent, there is none. */
+  /** The rate limit per client. When absent, there is none. */
   readonly rate?: Rate | undefined
   /** When absent, the façade serves plain HTTP. */
   readonly tls?: TlsFiles | undefined
-  /** When present and no credential is configured, only callers for which it is true get the older routes. */
+  /** Whether the caller is the node's own account. If set and no credential is configured, only such callers may use the legacy routes. */
   readonly isOwnAccount?: ((socket: Socket) => Promise<boolean>) | undefined
-  /** A caller for which it is true gets nothing without credentials. */
+  /** Whether the caller may be a guest's task. Such a caller is refused unless it has credentials. */
   readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
-  /** Why this machine does not serve the route. When absent, it serves all. */
+  /** Returns an error if this machine does not serve the route. When absent, all routes are served. */
   readonly refusal?: (route: RouteName) => CodedError | undefined
-  /** Hears of each request to a route that needs credentials, after they were accepted. */
+  /** Called for each request to a protected route, after authentication has succeeded. */
   readonly onRequest?: (route: RouteName, address: string) => void
   /** The addresses at which other machines could reach this one, the best first. When absent, only loopback has URLs. */
   readonly ownAddresses?: () => readonly string[]
@@ -152,7 +152,7 @@ class HttpFacade implements Facade {
 
 const LOOPBACK_URL = /^https?:\/\/(127\.|\[::1\])/
 
-/** An invite has space for few URLs, and one interface can have more IPv6 addresses than that. */
+/** IPv4 comes first, because an invite holds only a few URLs and one interface's IPv6 addresses could fill them all. */
 const rankOf = (url: string): number => (LOOPBACK_URL.test(url) ? 2 : Number(url.includes('[')))
 
 async function stop({ server, listener }: Running): Promise<void> {

@@ -23,7 +23,7 @@ export class HttpCall implements Call {
   private readonly request: IncomingMessage
   private readonly response: ServerResponse
   private readonly parts: CallParts
-  /** The client waits for permission before it sends its body. */
+  /** The client waits for `100 Continue` before it sends its body. */
   private isBodyHeldBack: boolean
   private heldBytes = 0
 
@@ -75,11 +75,10 @@ export class HttpCall implements Call {
   }
 
   /**
-   * Gives back the space that the request took.
+   * Releases the request's share of the memory budget.
    *
-   * @returns whether the connection has to be closed. That is so if the client was never asked for its body: it may
-   *   still send it, and the body would
-   *   be read as the next request.
+   * @returns whether the connection must be closed because the client was never asked for its body. It may still send the body, which
+   * would be read as the next request.
    */
   end(): boolean {
     this.parts.budget.giveBack(this.heldBytes)

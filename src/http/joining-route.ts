@@ -44,7 +44,7 @@ export function tooOften(waitSeconds: number): Reply {
   }
 }
 
-/** Sends a `CodedError` to the client as it is. Any other error is a defect, whose text goes only to the log. */
+/** Sends a `CodedError` to the client unchanged. Any other error is a bug, whose message goes only to the log. */
 export function failure(thrown: unknown, logger: Logger): Reply {
   const error = toCodedError(thrown)
   if (error.code !== 'internal') {

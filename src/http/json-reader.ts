@@ -12,13 +12,13 @@
 import { LIMITS } from '../base/index.ts'
 import { type Field, FLOAT_MAX, type ObjectShape, type Shape, type ValueOf } from '../contract/index.ts'
 
-/** The defect of a body. The detail names the place and the problem in ASCII, and quotes nothing of the body. */
+/** What is wrong with a body. `detail` gives the position and the problem in ASCII, and never quotes the body. */
 interface JsonFault {
   readonly kind: 'notJson' | 'wrongShape'
   readonly detail: string
 }
 
-/** Ends the reading at a syntax error. It never leaves this file. */
+/** Thrown to abort parsing at a syntax error. It is always caught in this file. */
 class SyntaxFault extends Error {
   readonly at: number
 
@@ -80,7 +80,7 @@ const OPEN_OBJECT = 0x7b
 const CLOSE_OBJECT = 0x7d
 
 class JsonReader {
-  /** Describes the first value that does not fit. */
+  /** Describes the first value that does not match its shape. */
   misfit: string | undefined
   private readonly text: string
   private at = 0

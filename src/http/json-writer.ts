@@ -1,7 +1,7 @@
 /**
- * Writes a value as the old server does: known keys in their order, and unset keys only where that server always wrote
- * them. Node records need this, because their owners may send more fields than the contract knows, or fewer. A value
- * that does not fit its field is left out, so that no peer can make this node break a client that reads strictly.
+ * Serializes a value as the legacy server does: known keys in a fixed order, and unset keys only where that server always wrote them.
+ * Node records need this, because nodes may send more or fewer fields than the contract has. A value that does not match its field is
+ * omitted, so that a peer's record cannot break a client with a strict parser.
  */
 import { type Field, type ObjectShape, rawJson, type Shape, type ValueOf } from '../contract/index.ts'
 
@@ -25,7 +25,7 @@ function whenUnset({ presence, default: value }: Field): unknown {
   return presence === 'defaulted' ? value : undefined
 }
 
-/** Returns `undefined` for a value that does not fit. */
+/** Returns `undefined` for a value that does not match `shape`. */
 function writtenValue(shape: Shape, value: unknown): unknown {
   switch (shape.kind) {
     case 'text':
@@ -55,9 +55,7 @@ function writtenValue(shape: Shape, value: unknown): unknown {
   }
 }
 
-/**
- * The shortest decimal text of the value in 32 bits, always with a fraction, so that no reader takes it for an integer.
- */
+/** The shortest decimal form of the value as a 32-bit float, always with a fraction, so that no parser takes it for an integer. */
 function singlePrecision(value: number): unknown {
   const single = Math.fround(value)
   const digits = [6, 7, 8].find((count) => Math.fround(Number(single.toPrecision(count))) === single) ?? 9

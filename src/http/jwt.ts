@@ -19,9 +19,9 @@ const claimsShape = object('JwtClaims', {
   exp: required(unsigned(64)),
 })
 
-/** Tolerance for clocks that differ. */
+/** Tolerance for clock skew. */
 const LEEWAY_SECONDS = 60
-/** A used token is remembered for this long after its end, so that no node whose clock is late accepts it again. */
+/** A used token is remembered for this long after it expires, so that a node whose clock is behind cannot accept it again. */
 const REMEMBERED_MS = 600_000
 
 /** @returns `undefined` for a token that is invalid, used or expired. */

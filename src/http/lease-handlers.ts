@@ -8,7 +8,7 @@ import { trimmed } from './trimmed.ts'
 
 type Names = 'grant' | 'renew' | 'release' | 'leases' | 'revoke' | 'quarantine' | 'maintenance'
 
-/** The longest maintenance that a duration can ask for: one week. */
+/** The cap on `maintenance_for_ms`: one week. */
 const MAINTENANCE_FOR_MS_MAX = 604_800_000
 
 export function leaseHandlers(mesh: LegacyMesh, clock: Clock): Pick<LegacyHandlers, Names> {
@@ -47,7 +47,7 @@ function filled(given: string, blank: ConstructorParameters<typeof Refused>[0]):
   return text
 }
 
-/** An end in the past counts as no end. */
+/** An end time in the past is treated as not given. */
 function endOf(now: UnixMs, untilUnixMs = 0, forMs = 0): UnixMs | undefined {
   if (untilUnixMs > now) return unixMs(untilUnixMs)
   return forMs > 0 ? unixMs(now + Math.min(forMs, MAINTENANCE_FOR_MS_MAX)) : undefined

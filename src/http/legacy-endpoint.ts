@@ -1,7 +1,4 @@
-/**
- * One route of the older contract: reads the body, checks the role, calls the handler and reports errors in the words
- * of the old server.
- */
+/** One legacy route: reads the body, checks the role, calls the handler, and reports errors with the legacy server's messages. */
 import { CodedError, LIMITS, type Logger, toCodedError } from '../base/index.ts'
 import {
   type LEGACY_ROUTES,
@@ -38,7 +35,7 @@ export function legacyEndpoint(
   handler: (request: never, call: Call) => Promise<unknown>,
   { bodyBytesMax, logger }: EndpointParts,
 ): Endpoint {
-  // Requests without credentials have a small limit. Otherwise strangers could take all the space for bodies.
+  // Unauthenticated routes have a small limit, so that strangers cannot exhaust the memory budget for bodies.
   const bytesMax = route.group === 'open' ? LIMITS.enrolRequestBytesMax : bodyBytesMax
   return {
     method: route.method,
@@ -84,10 +81,7 @@ export function inTime<Value>(answer: Promise<Value>): Promise<Value> {
 /** Statuses of `CodedError`s that mean that the request can succeed later or at another node. */
 const NOT_NOW: ReadonlySet<number> = new Set([429, 499, 502, 503, 504])
 
-/**
- * Turns an error of the mesh into an answer of the older contract. An error that the route does not list never gets a
- * status that a client would take for the loss of its lease or message.
- */
+/** Maps a mesh error to a legacy response. An error that the route does not list never gets a status that a client would read as the loss of its lease or message. */
 export function legacyFailure(
   thrown: unknown,
   refusals: Readonly<Record<string, Refusal>>,

@@ -1,11 +1,10 @@
 /**
- * The port through which the façade acts on the mesh for legacy clients; `node/` implements it. All nodes of the mesh
- * give the same answers: a client sees the effect of its request at any other node.
+ * The interface through which the façade acts on the mesh for legacy clients; `node/` implements it. All nodes of the mesh give the same
+ * answers: a client sees the effect of its request at any other node.
  *
- * Refusals are `CodedError`s, which the routes translate into the statuses and sentences of the old server. Besides
- * those named below, every method may throw `authority.no_leader`, `authority.overloaded`, `operation.timeout` or
- * `net.*` when no answer is possible at the moment. The client then gets 503 with `Retry-After`, and never a status
- * that it would take for the loss of its lease.
+ * Refusals are `CodedError`s, which the routes translate into the legacy server's statuses and messages. Besides the codes named below,
+ * every method may throw `authority.no_leader`, `authority.overloaded`, `operation.timeout` or `net.*` when no answer is possible at the
+ * moment. The client then gets 503 with `Retry-After`, and never a status that it would take for the loss of its lease.
  */
 import type { LeaseId, UnixMs } from '../base/index.ts'
 
@@ -39,7 +38,7 @@ export interface NewMessage {
 }
 
 export interface StoredMessage extends NewMessage {
-  /** Rises over the messages of all receivers, and is never reused. */
+  /** Increases across the messages of all receivers, and is never reused. */
   readonly id: number
   readonly createdUnixMs: UnixMs
   readonly claim?: { readonly nodeId: string; readonly expiresUnixMs: UnixMs } | undefined
@@ -99,10 +98,7 @@ export interface LegacyMesh {
   /** @throws CodedError `claimer.unknown`, `lease.holder_quarantined`, `lease.holder_in_maintenance`, `mail.unknown`, `mail.not_claimer` */
   renewClaim(receiver: string, id: number, claimer: string): Promise<void>
 
-  /**
-   * Grants a lease. The current holder gets the same lease again with a new span. @throws CodedError `claimer.unknown`,
-   * `lease.holder_*`, `lease.held`
-   */
+  /** Grants a lease. The current holder gets the same lease again with a new expiry. @throws CodedError `claimer.unknown`, `lease.holder_*`, `lease.held` */
   grant(scopeKey: string, claimer: string): Promise<ExecLease>
   /** @throws CodedError `claimer.unknown`, `lease.holder_*`, `lease.unknown`, `lease.not_holder` */
   renew(leaseId: string, claimer: string): Promise<void>
@@ -110,10 +106,7 @@ export interface LegacyMesh {
   release(leaseId: string, claimer: string): Promise<void>
   /** The leases in the order of their grants. */
   leases(): Promise<readonly ExecLease[]>
-  /**
-   * The lease of a legacy client ends at once, that of a machine of the mesh when the machine has terminated its work. @throws
-   * CodedError `lease.unknown`
-   */
+  /** A legacy client's lease ends immediately. A mesh node's lease ends once that node has stopped the work. @throws CodedError `lease.unknown` */
   revoke(leaseId: string): Promise<void>
 
   /** Needs no leader. Resolves when every reachable node has the order. @throws CodedError `member.unknown` */
@@ -122,13 +115,13 @@ export interface LegacyMesh {
   maintenance(nodeId: string, on: boolean, untilUnixMs: UnixMs | undefined): Promise<void>
 
   /**
-   * Uses up something that counts once in the whole mesh, such as the id of a token or a bootstrap token.
+   * Consumes a key that may be used only once in the whole mesh, such as a JWT id or a bootstrap token.
    *
    * @param key must not be a secret; pass the digest of a secret.
    * @param untilUnixMs when the mesh may forget the key.
    * @returns whether this was the first use.
    */
   useOnce(key: string, untilUnixMs: UnixMs): Promise<boolean>
-  /** Whether the key was used up. Does not use it. */
+  /** Whether the key has been consumed. Does not consume it. */
   isUsed(key: string): Promise<boolean>
 }

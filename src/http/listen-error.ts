@@ -1,6 +1,6 @@
 import { CodedError } from '../base/index.ts'
 
-/** Why a listener could not be opened. @param flags what helps against a port that is taken, and against any other failure. */
+/** The error for a listener that could not be opened. @param flags the CLI flags to suggest: `port` if the port is in use, `any` otherwise. */
 export function listenError(
   cause: unknown,
   address: string,

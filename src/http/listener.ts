@@ -29,7 +29,7 @@ export interface ListenerParts {
   readonly budget: ByteBudget
   readonly connections: Connections
   readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
-  /** Why this machine does not serve the route. */
+  /** Returns an error if this machine does not serve the route. */
   readonly refusal: (route: RouteName) => CodedError | undefined
   readonly onRequest?: ((route: RouteName, address: string) => void) | undefined
   readonly logger: Logger
@@ -38,7 +38,7 @@ export interface ListenerParts {
 const REQUEST_ID = 'x-request-id'
 /** Node accepts other characters in a header that it receives, but refuses to send them. */
 const HEADER_TEXT = /^[\t\x20-\x7e\x80-\xff]*$/
-/** Answers of at least this size count against the space for bodies until the client has read them. */
+/** Responses of at least this size count against the memory budget for bodies until the client has read them. */
 const LARGE_ANSWER_CHARS = 64 * 1024
 
 export class Listener {
@@ -101,7 +101,7 @@ export class Listener {
     }
   }
 
-  /** Reserves space for a large answer until the client has read it. */
+  /** Charges a large response to the memory budget until the client has read it. */
   private withinSpace(reply: Reply, response: ServerResponse): Reply {
     const chars = reply.body?.length ?? 0
     if (chars < LARGE_ANSWER_CHARS) return reply

@@ -26,7 +26,7 @@ export function mailHandlers(
       try {
         await checkAttestation(request, verifyKey)
       } catch (refused) {
-        // The request is refused with the same answer, even if the sender cannot be marked now.
+        // A failure to mark the sender as degraded is ignored, so that the client gets the same refusal.
         if (caller.signedAs !== undefined) await mesh.degrade(caller.signedAs).catch(() => undefined)
         throw refused
       }

@@ -1,7 +1,4 @@
-/**
- * The two routes for Prometheus. A program on this machine needs no token, and any other one does: the metrics name
- * tasks and machines.
- */
+/** The two routes for Prometheus. Local callers need no token. Remote callers do, because the metrics name tasks and machines. */
 import { type Clock, type Logger, toCodedError } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
 import { REFUSALS, ROUTES } from '../contract/index.ts'
@@ -11,9 +8,9 @@ import type { LegacyMesh } from './legacy-mesh.ts'
 import { jsonReply, Refused, type Reply } from './reply.ts'
 
 export interface MetricsHandler {
-  /** @param node its name; `undefined`: the node that is asked. @throws CodedError when the node is unknown or away */
+  /** @param node a node name, or `undefined` for this node. @throws CodedError when the node is unknown or unreachable */
   read(node: string | undefined): Promise<string>
-  /** The names of all nodes that `read` should be asked for. */
+  /** The names of all nodes to scrape with `read`. */
   targets(): readonly string[]
 }
 
@@ -45,7 +42,7 @@ export function metricsEndpoints(
     endpoint(ROUTES.metrics, async ({ query }) => ({
       status: 200,
       type: 'text/plain; version=0.0.4; charset=utf-8',
-      // A rule of Prometheus that finds nothing sends an empty name.
+      // A Prometheus relabeling rule that matches nothing sends an empty name.
       body: await handler.read(query.get('node') || undefined),
     })),
     endpoint(ROUTES.metricsTargets, ({ headers }) =>
@@ -72,7 +69,7 @@ async function admit(
   const mayBeGuest = isOnLoopback && (await call.mayBeGuest())
   if (mayBeGuest && !isProtected(credentials)) throw new Refused(REFUSALS.guest)
   const isHere = isOnLoopback && !mayBeGuest && !(isProtected(credentials) && isRelayed(headers))
-  // A web page can reach loopback, but under a foreign name only.
+  // The Host check stops DNS rebinding: a web page can reach loopback, but only under a foreign host name.
   if (isHere && isLocalName(headers.host)) return
   if (!isHere && !isProtected(credentials))
     throw new Refused(
@@ -84,7 +81,7 @@ async function admit(
     throw new Refused(REFUSALS.unauthorized, ': this needs the mesh, admin or worker token')
 }
 
-/** For people, because Prometheus reads the status only. */
+/** The body is plain text for humans, because Prometheus reads only the status. */
 function failure(thrown: unknown, logger: Logger): Reply {
   const { code, message, hint, httpStatus } = toCodedError(thrown)
   const type = 'text/plain; charset=utf-8'

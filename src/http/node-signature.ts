@@ -12,7 +12,7 @@ import { CALLERS, type Caller } from './caller.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
 
-/** The largest difference between the clocks of both sides. */
+/** The maximum clock skew between client and server. */
 const SKEW_SECONDS = 300
 /** A node id is the first 16 bytes of the key's digest, in hex. */
 const NODE_ID_HEX = 32

@@ -28,7 +28,7 @@ export class RateLimit {
     this.addressesMax = addressesMax
   }
 
-  /** Takes one request. @returns 0 if it may pass, or the seconds after which the next one may. */
+  /** Counts one request. @returns 0 if it is allowed, otherwise the seconds to wait before retrying. */
   take(address: string): number {
     const { perSecond, burst } = this.rate
     const now = this.clock.now()

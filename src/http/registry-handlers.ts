@@ -11,7 +11,7 @@ const record = LEGACY_ROUTES.join.answer
 export interface RegistryOptions {
   /** The scope name that nodes have to send, byte for byte; `undefined` accepts any. */
   readonly scopeId: string | undefined
-  /** Nodes that were last seen longer ago are not listed; 0 lists all. */
+  /** Nodes that have not been seen for longer than this are not listed; 0 lists all. */
   readonly staleAfterMs: number
 }
 

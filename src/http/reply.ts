@@ -1,6 +1,6 @@
 import type { Refusal } from '../contract/index.ts'
 
-/** An answer. The headers for the request id and the features are added to every one. */
+/** An HTTP response. The request id and feature headers are added when it is sent. */
 export interface Reply {
   readonly status: number
   readonly type?:
@@ -9,13 +9,13 @@ export interface Reply {
     | 'text/plain; version=0.0.4; charset=utf-8'
   /** When absent, the body is empty. */
   readonly body?: string
-  /** Names and values in turn. */
+  /** Alternating names and values. */
   readonly headers?: readonly string[]
 }
 
 export const NO_CONTENT: Reply = { status: 204 }
 
-/** The old server names no charset for JSON. */
+/** The legacy server sends no charset for JSON. */
 export const jsonReply = (value: unknown, status = 200): Reply => ({
   status,
   type: 'application/json',
@@ -36,9 +36,7 @@ export function refusalReply(refusal: Refusal, detail = '', retryAfterSeconds = 
   }
 }
 
-/**
- * Thrown to end a request with a refusal of the older contract, which has a status and a sentence but no error code.
- */
+/** Thrown to end a request with a legacy error response, which has a status and a message but no error code. */
 export class Refused extends Error {
   override readonly name = 'Refused'
   readonly reply: Reply

@@ -7,13 +7,10 @@ import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
 import type { ByteBudget } from './byte-budget.ts'
 
-/**
- * `too-long`: longer than the route accepts; `no-room`: other bodies take all the space; `gone`: the client has
- * disconnected.
- */
+/** `too-long`: exceeds the route's limit; `no-room`: the shared memory budget is exhausted; `gone`: the client has disconnected. */
 type Unread = 'too-long' | 'no-room' | 'gone'
 
-/** Reads a body. The caller has to give its space back. */
+/** Reads a body. The caller must return its bytes to `budget`. */
 export function readBody(
   request: IncomingMessage,
   bytesMax: number,

@@ -18,7 +18,7 @@ export const TIME_LIMITS: ServerOptions = {
 
 const OPTIONS: ServerOptions = {
   ...TIME_LIMITS,
-  // Old clients may leave out the `Host` header.
+  // Legacy clients may omit the `Host` header.
   requireHostHeader: false,
 }
 
@@ -51,7 +51,7 @@ export function createServer(parts: {
   connections.watch(server)
   return (
     server
-      // This also ends clients that stop reading their answer.
+      // This also disconnects clients that stop reading their response.
       .setTimeout(LIMITS.facadeIdleMsMax)
       .on('request', handled(false))
       .on('checkContinue', handled(true))

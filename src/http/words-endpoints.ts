@@ -12,13 +12,13 @@ import { bodyOf, failure, tooOften } from './joining-route.ts'
 import { RateLimit } from './rate-limit.ts'
 import { jsonReply } from './reply.ts'
 
-/** Decides about an exchange on three words. @throws CodedError `enrol.words_void`, `enrol.words_wrong`, `wire.malformed` */
+/** Handles the exchange for joining with a three-word code. @throws CodedError `enrol.words_void`, `enrol.words_wrong`, `wire.malformed` */
 export interface WordsHandler {
   begin(opening: WordsOpening, remoteAddress: string): WordsAnswer
   confirm(confirmation: WordsConfirmation, remoteAddress: string): WordsInvite
 }
 
-/** The two routes of the exchange, with a common limit for the requests of each address. */
+/** The two routes of the exchange, which share one rate limit per address. */
 export function wordsEndpoints(parts: {
   readonly words: WordsHandler
   readonly clock: Clock

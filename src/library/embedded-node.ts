@@ -56,9 +56,7 @@ export interface NodeOptions {
   readonly dataDir: string
   /** Settings that are left out come from the environment, `populi.toml` or the default. */
   readonly settings?: NodeSettings
-  /**
-   * Registered like with `handle`, but before the node takes up work, so that tasks from before a restart find them.
-   */
+  /** Registered as with `handle`, but before the node starts any work, so that tasks from before a restart find them. */
   readonly functions?: Readonly<Record<string, FunctionHandler | URL>>
   /** Replaces the JSON lines on standard error. `silentLogger` logs nothing. */
   readonly logger?: Logger
@@ -70,7 +68,7 @@ interface TaskOptions {
   readonly name?: string
   /** The name of the node that shall run the task. Without it the mesh chooses. */
   readonly on?: string
-  /** The hardware that the task needs, and how it waits for a place. */
+  /** The hardware that the task needs, and how it waits for placement. */
   readonly demand?: Demand
   /**
    * What happens when the chosen node cannot finish the task: `local` runs it on this node, `none` lets it fail, and
@@ -86,19 +84,17 @@ interface TaskOptions {
   readonly attached?: boolean
   /** The task is ended after running for this long. */
   readonly timeoutMs?: number
-  /** By the wall clock: the task is not started after this time, and is ended when it comes. */
+  /** A wall-clock deadline: the task is not started after it, and is terminated if it is still running then. */
   readonly deadline?: Date
   /** The W3C Trace Context of the caller. Without one, a trace begins with the task. */
   readonly traceparent?: string
-  /**
-   * Receives the output. The next piece follows when the returned promise has settled, so a slow reader stops the task.
-   */
+  /** Receives the output. The next chunk follows when the returned promise has settled, so a slow reader applies backpressure to the task. */
   readonly onOutput?: OutputReader
 }
 
 export interface FunctionCall extends TaskOptions {
   readonly function: string
-  /** Any value that JSON can express and an envelope can hold. */
+  /** Any JSON-serializable value that fits into a task envelope. */
   readonly input: unknown
 }
 
@@ -141,9 +137,7 @@ export interface EmbeddedNode {
    */
   submit<Value = unknown>(call: FunctionCall): Promise<MeshTask<Value>>
   submit(call: CommandCall): Promise<MeshTask<CommandResult>>
-  /**
-   * A task that was submitted at this node, also before a restart. @throws CodedError `task.unknown`, `input.invalid`
-   */
+  /** Finds a task that was submitted at this node, even before a restart. @throws CodedError `task.unknown`, `input.invalid` */
   task(id: string): MeshTask<unknown>
   /**
    * The nodes that can run the function now, as far as this node knows: they are alive, reachable, and have registered
@@ -187,7 +181,7 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   return new RunningEmbeddedNode(running)
 }
 
-/** Records travel within a heartbeat, and a poll costs nothing. */
+/** Node records spread within one heartbeat, and polling the local membership is cheap. */
 const PROVIDERS_POLL_MS = 50
 
 class RunningEmbeddedNode implements EmbeddedNode {
@@ -331,7 +325,7 @@ const CALL_OPTIONS = Object.keys({
   traceparent: true,
 } satisfies Record<keyof FunctionCall | keyof CommandCall, true>)
 
-/** The task options that a call has under another name or not at all, by their names in camel case. */
+/** CLI task options that `submit` lacks or names differently, keyed by their camelCase names. */
 const unusedOptions = new Map(
   allTaskOptions(FEATURES)
     .map((one) => [optionName(one).replace(/-(.)/g, (_, first) => first.toUpperCase()), one.field] as const)
@@ -380,8 +374,8 @@ const MEMBERSHIP = durationKind({ maxMs: LIMITS.credentialValidityMs, takesMs: t
 const TIMEOUT = durationKind({ maxMs: LIMITS.commandTimeoutMsMax, takesMs: true })
 
 /**
- * Programs without types can misspell an option, which would then count as left out. A name that resembles no option
- * may be a field of the program's own.
+ * Refuses a key that resembles a known option, because a typo in untyped code would be silently ignored. Other unknown keys are allowed,
+ * since they may be the program's own fields.
  * @throws CodedError `config.unknown_key`
  */
 function refuseMisspelt(given: object, known: readonly string[], where: string): void {

@@ -7,9 +7,8 @@ import { TaskError } from './task-error.ts'
 export interface MeshTask<Value> {
   readonly id: TaskId
   /**
-   * The value that the function returned, or the end of a command that ended by itself, whatever its exit code.
-   * Otherwise rejects with a `TaskError`, and with `node.stopping` when this node closes first. An unhandled rejection
-   * does not end the program.
+   * The function's return value, or the exit status of a command that exited on its own, whatever its exit code. Otherwise rejects with a
+   * `TaskError`, or with `node.stopping` when this node closes first. An unhandled rejection does not end the program.
    */
   readonly result: Promise<Value>
   /**
@@ -67,7 +66,7 @@ export class SubmittedMeshTask implements MeshTask<never> {
   async *states(): AsyncIterable<TaskChange> {
     let told: TaskChange | undefined
     for (;;) {
-      // Asked for before the state is read, so that a later change settles it.
+      // Subscribes before reading the state, so that no change in between is missed.
       const nextChange = this.submission.nextChange()
       const { isSettled } = this.submission
       const { history } = this.submission.task.record
@@ -101,7 +100,7 @@ export class SubmittedMeshTask implements MeshTask<never> {
   }
 }
 
-/** A long history keeps its first change and the newest ones. Removed changes lie between them. */
+/** A long history keeps only its first and newest changes. If `told` was dropped, reading resumes after the first. */
 function placeAfter(told: TaskChange, history: readonly TaskChange[]): number {
   return Math.max(1, history.lastIndexOf(told) + 1)
 }

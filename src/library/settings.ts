@@ -10,7 +10,7 @@ import * as core from '../node/index.ts'
 const noValuesOf = <Table extends Settings>(): {
   readonly [Name in keyof Table]?: ValuesOf<Table>[Name] | undefined
 } => ({})
-/** The compiler writes an inferred type out, so the library's types do not include those of the features and their packages. */
+/** The compiler inlines an inferred type, so the library's declarations do not import the types of the features and their packages. */
 const NO_SETTINGS = noValuesOf<typeof SETTINGS & FeatureSettings>()
 
 /**
@@ -41,8 +41,8 @@ export const joinNode = (
 ): Promise<MadeFolder> => core.joinNode(options, FEATURES)
 
 /**
- * Passes the settings through the same checks as flags that were typed.
- * @throws CodedError `config.unknown_key`: programs without types can misspell a name.
+ * Converts settings to flags, so that they get the same validation as on the command line.
+ * @throws CodedError `config.unknown_key` for a name misspelled in untyped code.
  */
 export function flagsOf(settings: NodeSettings): ConfigFlags {
   const known = Object.keys(allSettings(FEATURES))

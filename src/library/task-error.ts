@@ -1,10 +1,7 @@
 import { CodedError, type NodeId, type Reason, type TaskId } from '../base/index.ts'
 import type { TaskRecord } from '../task/index.ts'
 
-/**
- * A task that ended without its value. `code` is `task.failed` or `task.cancelled`. `reason` says why;
- * `docs/reference/reasons.md` lists the reasons.
- */
+/** The error for a task that ended without a result. `code` is `task.failed` or `task.cancelled`. `reason` says why; `docs/reference/reasons.md` lists the reasons. */
 export class TaskError extends CodedError {
   readonly taskId: TaskId
   readonly reason: Reason
@@ -22,7 +19,7 @@ export class TaskError extends CodedError {
   }
 }
 
-/** If the work itself failed, the record has only the reason for its placement. */
+/** If the work itself failed, the record's `reason` describes only the placement, so it is not used. */
 function reasonOf({ state, outcome, reason }: TaskRecord): Reason {
   if (state === 'failed' && outcome?.cause === 'exited') return 'function_failed'
   return reason ?? (state === 'cancelled' ? 'cancelled_by_user' : 'no_eligible_node')

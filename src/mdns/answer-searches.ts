@@ -7,13 +7,13 @@ export interface Place {
   readonly port: number
 }
 
-/** Machines that have the answer should not keep it for long, because the service is there for minutes. */
+/** A short TTL, because the service exists only for minutes. */
 const TTL_SECONDS = 10
 
 /**
- * Answers queries for the service on the interfaces that have these addresses, and sends nothing of its own accord.
- * @param name of this place, which everybody on the network can read.
- * @returns a function that ends it.
+ * Answers queries for the service on the interfaces with these addresses, and sends no unsolicited announcements.
+ * @param name the instance name, which everybody on the network can read.
+ * @returns a function that stops answering.
  */
 export async function answerSearches(
   service: { readonly type: string; readonly name: string; readonly places: readonly Place[] },

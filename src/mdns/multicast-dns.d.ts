@@ -1,4 +1,4 @@
-/** What this program uses of `multicast-dns`, which brings no types. */
+/** Types for the parts of `multicast-dns` that this program uses, because the package ships none. */
 declare module 'multicast-dns' {
   interface Question {
     readonly name: string
@@ -27,9 +27,9 @@ declare module 'multicast-dns' {
   export interface MulticastDns {
     on(event: 'query', handler: (query: { readonly questions: readonly Question[] }) => void): this
     on(event: 'response', handler: (response: Answers, from: Sender) => void): this
-    /** `error` follows when the port cannot be used, and `warning` after everything else that failed. */
+    /** `error` is emitted when the port cannot be used, and `warning` for any other failure. */
     on(event: 'error' | 'warning', handler: (error: Error) => void): this
-    /** It has joined the multicast group on its interface. */
+    /** Emitted when the socket has joined the multicast group on its interface. */
     on(event: 'networkInterface', handler: () => void): this
     query(name: string, type: 'PTR'): void
     respond(answers: Answers): void
@@ -37,7 +37,7 @@ declare module 'multicast-dns' {
   }
 
   export default function create(options: {
-    /** The address of the interface on which it sends. */
+    /** The address of the outgoing interface. */
     readonly interface: string
     readonly bind: string
   }): MulticastDns

@@ -3,13 +3,10 @@ import type { Logger } from '../base/index.ts'
 import type { Place } from './answer-searches.ts'
 import { listOf, openSockets } from './sockets.ts'
 
-/** Multicast is not repeated by the network when it is lost. */
+/** Queries are repeated, because lost multicast packets are not retransmitted. */
 const ASK_AGAIN_MS = 500
 
-/**
- * Asks on the interfaces that have these addresses, and calls `onFound` for each answer, also for one that came before.
- * @returns a function that ends it.
- */
+/** Queries on the interfaces with these addresses, and calls `onFound` for each answer, including duplicates. @returns a function that stops the search. */
 export async function searchFor(
   type: string,
   addresses: readonly string[],

@@ -2,7 +2,7 @@ import type { MulticastDns } from 'multicast-dns'
 import type { Logger } from '../base/index.ts'
 import { isMacos } from '../os/index.ts'
 
-/** A socket that is bound to the group gets only its multicast, which no router passes on. macOS cannot send from such a socket. */
+/** A socket bound to the group address receives only that multicast, which routers do not forward. macOS cannot send from such a socket. */
 const BOUND = isMacos() ? '0.0.0.0' : '224.0.0.251'
 
 /**
@@ -16,7 +16,7 @@ export async function openSockets(
   logger: Logger,
 ): Promise<() => void> {
   if (addresses.length === 0) return () => undefined
-  // Few starts of the program need the package.
+  // Loaded lazily, because most runs never need the package.
   const { default: create } = await import('multicast-dns')
   const sockets = addresses.map((address) => {
     const socket = create({ interface: address, bind: BOUND })
@@ -31,5 +31,5 @@ export async function openSockets(
   }
 }
 
-/** The name under which the places of a service are listed. */
+/** The DNS name under which the instances of a service are listed. */
 export const listOf = (type: string): string => `${type}.local`

@@ -1,7 +1,6 @@
 /**
- * Collects this node's accusations for `accusationBatchMs` and sends them in one message: when a switch fails, 30
- * neighbours vanish within a second. The first accusation is sent with the call that found it. An accusation that was
- * refuted in the meantime is dropped.
+ * Batches this node's accusations for `accusationBatchMs` into one message: when a network switch fails, 30 neighbours vanish within a
+ * second. The first accusation is sent immediately. An accusation that was refuted in the meantime is dropped.
  */
 import { type BootMs, bootMs, type Incarnation, LIMITS } from '../base/index.ts'
 import { Timer } from './agenda.ts'
@@ -16,9 +15,9 @@ interface Accusation {
 
 export class Accusations {
   private readonly context: Context
-  /** One per member: a verdict replaces a suspicion. */
+  /** One accusation per member: `dead` replaces a suspicion. */
   private waiting = new Map<Member, Accusation>()
-  /** Only makes sure that the core is called in time: `flush` runs at the end of each call. */
+  /** This timer only wakes the core, because `flush` runs at the end of each call anyway. */
   private readonly timer = new Timer(() => undefined)
   private nextAt: BootMs = bootMs(0)
 

@@ -1,4 +1,4 @@
-/** The combined effect of all orders about one node. Workers, submitters and the authority ask for it. */
+/** The combined effect of all admin orders about one node. Read by workers, submitters and the authority. */
 import type { UnixMs } from '../base/index.ts'
 import type { MaintenanceStatement } from './order.ts'
 
@@ -13,14 +13,14 @@ export interface AdminState {
 /** Reason codes for a node that gets no new work. */
 export type Blocker = 'quarantined' | 'retired' | 'maintenance'
 
-/** The reason why the node gets no new work; with several reasons, the gravest. `undefined` when it may get work. */
+/** The most severe reason why the node gets no new work. `undefined` when it may get work. */
 export function blockerOf({ isQuarantined, isRetired, maintenance }: AdminState): Blocker | undefined {
   if (isQuarantined) return 'quarantined'
   if (isRetired) return 'retired'
   return maintenance === undefined ? undefined : 'maintenance'
 }
 
-/** Whether the node gets new work only by name. The fleet role `legacy` freezes it without an order. */
+/** Whether the node gets only new work that names it explicitly. The fleet role `legacy` freezes a node without an order. */
 export const isFrozen = ({ hasFreezeOrder }: AdminState, fleetRole: string | null | undefined): boolean =>
   hasFreezeOrder === true || fleetRole === 'legacy'
 

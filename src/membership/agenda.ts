@@ -16,7 +16,7 @@ export class Timer {
   /** Called once for each time that the timer was set. */
   readonly fire: () => void
   at: BootMs = NEVER
-  /** Place in the heap. */
+  /** Index in the heap. */
   slot = NOT_SET
 
   constructor(fire: () => void) {

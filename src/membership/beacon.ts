@@ -1,17 +1,16 @@
 /**
- * The messages of this node about itself: its incarnation, its record, its heartbeats.
+ * Publishes this node's incarnation, record and heartbeats.
  *
- * A heartbeat carries facts. Whether the node is alive is the failure detector's question, so regular heartbeats are
- * far apart, and their interval grows with the mesh. In three cases a heartbeat is sent early: when the record changed
- * in more than counters; when this node has just joined a mesh, whose gossip streams to it are still being set up; and
- * when it is connected again to the other side of a partition, where it may be considered dead at an old incarnation.
- * The rate of these is limited to `BURST` heartbeats at once, and four times the regular rate in the long run. A
- * refutation is also sent early, and limited only by the pause between two messages, because each refutation is caused
- * by an accusation of a new incarnation.
+ * Heartbeats carry data; liveness is left to the failure detector. So regular heartbeats are far apart, and their interval grows with the
+ * mesh. A heartbeat is sent early in three cases: the record changed in more than counters; this node has just joined a mesh, whose
+ * gossip streams to it are still being set up; or it has reconnected after a partition, where the other side may consider it dead at an
+ * old incarnation. Early heartbeats are limited to a burst of `BURST`, and to four times the regular rate in the long run. A refutation
+ * is also sent early, and limited only by the pause between two messages, because each refutation is caused by an accusation of a new
+ * incarnation.
  *
- * To refute an accusation (SWIM §4.2) the node takes an incarnation above the accused one. If it never had the accused
- * incarnation, it has forgotten a generation, because its disk is older than the mesh's memory. It then takes a later generation,
- * so that records of the forgotten one do not count as newer.
+ * To refute an accusation (SWIM §4.2) the node takes an incarnation above the accused one. If it never had the accused incarnation, its
+ * disk is out of date and has lost a generation that the mesh remembers. It then takes a later generation, so that records of the lost
+ * one do not count as newer.
  */
 import {
   type BootMs,
@@ -33,7 +32,7 @@ import { recordChange } from './record-change.ts'
 import { recordStatement, type SignedRecord } from './signed-record.ts'
 import type { Table } from './table.ts'
 
-/** The pause between two early heartbeats in the long run, as a part of the regular interval. */
+/** The sustained interval between early heartbeats, as a fraction of the regular interval. */
 const PROMPT_PART = 1 / 4
 const BURST = 4
 const INTRODUCTIONS = 3
@@ -59,7 +58,7 @@ export class Beacon {
   private greetFrom: BootMs = bootMs(0)
   private introductionsLeft = INTRODUCTIONS
   private lastBeatAt: BootMs | undefined
-  /** Until this time, earlier early heartbeats use up the permitted rate. */
+  /** The rate limit for early heartbeats: those already sent have used up the allowance until this time. */
   private usedUntil: BootMs = bootMs(0)
 
   constructor(context: Context, table: Table, life: number, sign: SignRecord) {
@@ -91,10 +90,7 @@ export class Beacon {
     this.plan()
   }
 
-  /**
-   * Called when a peer is connected again that was considered dead. It may have considered this node dead as well, and
-   * so may many others.
-   */
+  /** Called when a peer that was considered dead reconnects. That peer, and many others, may consider this node dead too. */
   reappear(): void {
     this.greetingsLeft = GREETINGS
     this.greetFrom = bootMs(this.context.now + this.context.options.probePeriodMs)
@@ -118,7 +114,7 @@ export class Beacon {
     this.rise(row.incarnation)
   }
 
-  /** Ends this node's incarnation on purpose. */
+  /** Announces that this node leaves gracefully. */
   leave(): void {
     const { self } = this.table
     this.table.learn(self, { incarnation: self.incarnation, status: 'left' }, 'leave')
@@ -168,7 +164,7 @@ export class Beacon {
     this.plan()
   }
 
-  /** The part of the record that goes with the heartbeat: all of it, its change, or nothing. */
+  /** What the heartbeat carries of the record: the whole record, a delta, or nothing. */
   private changes(): Pick<Heartbeat, 'record' | 'change'> {
     const before = this.table.self.record
     const record = this.isRecordNew ? this.signed() : before

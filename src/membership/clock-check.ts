@@ -1,11 +1,10 @@
 /**
- * Tells whether the boot clock of this machine is fit for leases, by comparing it with those of other machines, the witnesses.
- * The clock of a virtual machine can stop while its host sleeps, or run at a wrong rate (ADR 0090).
+ * Checks whether this machine's boot clock is reliable enough for leases, by comparing it with the clocks of peers, called witnesses
+ * here. The clock of a virtual machine can stop while its host sleeps, or run at a wrong rate (ADR 0090).
  *
- * Two readings of a witness show how much time has passed there. That is compared with the shortest and the longest time that
- * can have passed here between the two answers, so a slow network never looks like a wrong clock. A difference does not show
- * which of the two clocks is wrong. The majority of the witnesses decides that, and so do the wall clocks, which a time
- * service corrects.
+ * Two readings from a witness show how much time has passed on it. That is compared with the shortest and longest time that can have
+ * passed locally between the two answers, so a slow network never looks like a wrong clock. A difference does not show which clock is
+ * wrong. That is decided by the majority of the witnesses, and by the wall clocks, which a time service corrects.
  */
 import { type BootMs, LIMITS, type PeerId } from '../base/index.ts'
 
@@ -13,10 +12,10 @@ import { type BootMs, LIMITS, type PeerId } from '../base/index.ts'
 type ClockFault = 'behind' | 'ahead'
 
 export interface ClockSample {
-  /** The run of the witness. Its boot clock may start again with the next one. */
+  /** The witness's generation. Its boot clock may restart with the next generation. */
   readonly life: number
   readonly clockMs: number
-  /** Version 0.1 sends none. */
+  /** Absent for nodes of version 0.1. */
   readonly wallMs: number | undefined
   readonly sentAt: BootMs
   readonly answeredAt: BootMs
@@ -36,13 +35,13 @@ interface Witness {
   verdict: Verdict | undefined
 }
 
-/** The boot clock catches up with a suspend in steps, and rounds. */
+/** Tolerance for rounding, and for the boot clock catching up in steps after a suspend. */
 const SLACK_MS = 250
 
 export class ClockCheck {
   /** Each of the two clocks may be off by the drift ratio. */
   private readonly tolerance: number
-  /** At most one for each machine of the roster. */
+  /** At most one entry per machine in the roster. */
   private readonly witnesses = new Map<PeerId, Witness>()
   private found: { readonly fault: ClockFault; readonly at: BootMs } | undefined
 
@@ -50,13 +49,13 @@ export class ClockCheck {
     this.tolerance = 2 * driftRatio
   }
 
-  /** The fault that was seen lately. A clock that has stopped once is right between two stops, so the finding lasts. */
+  /** The recently detected fault, if any. It is kept for a while, because a clock that stops intermittently looks right in between. */
   faultAt(now: BootMs): ClockFault | undefined {
     const { found } = this
     return found !== undefined && now - found.at < LIMITS.clockFaultKeptMs ? found.fault : undefined
   }
 
-  /** @param isWitness whether a peer is connected, and its clock may be believed. */
+  /** @param isWitness whether a peer is connected and its clock can be trusted. */
   take(peer: PeerId, sample: ClockSample, isWitness: (peer: PeerId) => boolean): void {
     const earlier = this.witnesses.get(peer)?.sample
     const isSameRun = earlier?.life === sample.life
@@ -67,7 +66,7 @@ export class ClockCheck {
     if (fault !== undefined) this.found = { fault, at: sample.answeredAt }
   }
 
-  /** The verdict of a witness that was away says nothing about the time since. */
+  /** Drops the verdict of a disconnected witness, because it says nothing about the time after the disconnect. */
   lose(peer: PeerId): void {
     const witness = this.witnesses.get(peer)
     if (witness !== undefined) witness.verdict = undefined
@@ -89,10 +88,7 @@ export class ClockCheck {
   }
 }
 
-/**
- * When two machines disagree, the slower one takes the blame, because its leases last too long. The other one may only have
- * seen it sleep.
- */
+/** When two machines disagree, the slower clock is blamed, because its leases last too long. The other clock may seem fast only because the slower machine slept. */
 function faultOf(verdicts: readonly (Verdict | undefined)[]): ClockFault | undefined {
   const having = (fault: ClockFault): readonly (Verdict | undefined)[] =>
     verdicts.filter((verdict) => verdict?.fault === fault)

@@ -28,7 +28,7 @@ export class Context {
   readonly health: LocalHealth
   readonly ignored = { stranger: 0, stale: 0, foreignRecord: 0, own: 0 }
   now: BootMs
-  /** When this process last returned from an absence; at first, when it started. */
+  /** When this process last resumed after a long pause (sleep, SIGSTOP); initially, when it started. */
   backAt: BootMs
   private effects: MembershipEffect[] = []
 
@@ -42,7 +42,7 @@ export class Context {
     this.health = new LocalHealth(options)
   }
 
-  /** How patiently a member is probed and suspected. */
+  /** The probe and suspicion timeouts for a member. Distant or busy members get the longer ones. */
   timeoutWith({ isFar, busyUntil }: Pick<Member, 'isFar' | 'busyUntil'>): MembershipOptions {
     return this.optionsFor(isFar || this.now < (busyUntil ?? 0))
   }

@@ -25,11 +25,11 @@ export type MembershipInput =
   | { readonly type: 'roster'; readonly roster: MemberRoster }
   /** This node's record changed. `canWait`: only counters changed, which go with the next regular heartbeat. */
   | { readonly type: 'record'; readonly record: NodeRecord; readonly canWait?: boolean }
-  /** This node leaves on purpose. It says so and sends nothing more. */
+  /** This node leaves gracefully: it announces that, and then sends nothing more. */
   | { readonly type: 'leave' }
 
 export type ChangeCause =
-  /** The member itself: heartbeat, refutation, goodbye. */
+  /** Reported by the member itself. */
   | 'heartbeat'
   | 'refuted'
   | 'leave'
@@ -62,11 +62,11 @@ export interface MemberChanged {
 
 /** The fault that probes found in the path between this node and a peer. */
 export type LinkFault =
-  /** The peer does not hear this node, but this node hears the peer. */
+  /** Messages to the peer are lost, but messages from it arrive. */
   | 'to_peer'
-  /** This node does not hear the peer, but the peer hears this node. */
+  /** Messages from the peer are lost, but messages to it arrive. */
   | 'from_peer'
-  /** Neither hears the other, but other nodes hear both. */
+  /** Messages are lost in both directions, although other nodes reach both ends. */
   | 'both'
 
 interface LinkFaultChanged {
@@ -100,8 +100,8 @@ export type MembershipEffect =
   /** A new record arrived, which may name better addresses. */
   | { readonly type: 'record'; readonly peer: PeerId; readonly record: NodeRecord }
   /**
-   * The mesh knows this node under a later generation, because its disk is older than the mesh's memory. The core has taken a
-   * generation above that. It must be on disk before any later effect is carried out.
+   * The mesh knows a later generation of this node than its outdated disk does, so the core has moved to an even later one. The driver
+   * must persist it before carrying out any further effect.
    */
   | { readonly type: 'life'; readonly life: number }
   | MemberChanged
@@ -115,7 +115,7 @@ export interface MemberView {
   /** 0 while `unseen`. */
   readonly incarnation: Incarnation
   readonly record: NodeRecord | undefined
-  /** The last contact that reached this node; for this node itself, the time of the last call. */
+  /** When this node last had contact from the member; for this node itself, the time of the last call to the core. */
   readonly lastSeen: BootMs | undefined
   /**
    * Smoothed round trip of this node's own probes, and its variation (RFC 6298); `undefined` before the first answer.
@@ -124,7 +124,7 @@ export interface MemberView {
   readonly rttVariationMs: number | undefined
   /** The shortest of the last few round trips. */
   readonly rttLeastMs: number | undefined
-  /** Its answers take longer than within a LAN. */
+  /** The member's round-trip time is longer than on a LAN. */
   readonly isFar: boolean
   readonly linkFault: LinkFault | undefined
 }
@@ -133,10 +133,10 @@ export interface MemberView {
 export interface IgnoredMessages {
   /** From or about a peer outside the roster. */
   readonly stranger: number
-  /** Repeated, overtaken, or about an incarnation that no node can have had. */
+  /** Duplicate, superseded, or about an impossible incarnation. */
   readonly stale: number
   /** With a record that names another node or peer than its author, or with a wrong signature. */
   readonly foreignRecord: number
-  /** Under this node's own identity. */
+  /** Sent under this node's own peer id. */
   readonly own: number
 }

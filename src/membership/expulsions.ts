@@ -21,11 +21,11 @@ export interface Expulsion {
 export interface ExpulsionVerdict {
   /** Machines that do not belong to the mesh, including the undecided ones. */
   readonly out: ReadonlySet<PeerId>
-  /** Machines about which only another machine can decide. */
+  /** Machines that have expelled each other, so that only another machine can break the tie. */
   readonly undecided: ReadonlySet<PeerId>
 }
 
-/** @param self the node that asks. Without it, the verdict is that of a node that has expelled nobody. */
+/** @param self the evaluating node, which ignores expulsions of itself by others. If absent, the verdict is that of a node that has expelled nobody. */
 export function judgeExpulsions(expulsions: readonly Expulsion[], self?: PeerId): ExpulsionVerdict {
   const issuersOf = new Map<PeerId, PeerId[]>()
   const out = new Set<PeerId>()
@@ -63,8 +63,8 @@ function settle(open: Map<PeerId, readonly PeerId[]>, out: Set<PeerId>): void {
 }
 
 /**
- * Machines that have expelled each other, and that no other open machine has expelled. The smallest set of machines on
- * which the verdict about one of them depends is such a group.
+ * Finds a group of machines that have expelled each other, and that no other unresolved machine has expelled. The smallest transitive set
+ * of a machine's expellers is such a group.
  */
 function tiedIn(open: ReadonlyMap<PeerId, readonly PeerId[]>): ReadonlySet<PeerId> {
   const groups = [...open.keys()].map((peer) => {

@@ -24,7 +24,7 @@ const recordChangeSchema = z.object({
 const heartbeatSchema = z.object({
   type: z.literal('heartbeat'),
   incarnation: incarnationSchema,
-  /** Rises with each heartbeat of a generation, from 1. */
+  /** Starts at 1 in each generation, and increases with each heartbeat. */
   sequence: z.number().int().min(1),
   /**
    * Version of the sender's newest record; 0 while it has none. A node that lacks this version asks for it (`want`).

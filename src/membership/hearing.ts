@@ -32,7 +32,7 @@ export class Hearing {
     this.suspicions = suspicions
   }
 
-  /** `member` sent a message on a stream, so its process is running now. @param incarnation if the message names it. */
+  /** `member` sent a message on a stream, so its process is running. @param incarnation the member's incarnation, if the message carries it. */
   directly(member: Member, incarnation?: Incarnation): void {
     member.heardAt = this.context.now
     member.lastSeen = this.context.now
@@ -84,7 +84,7 @@ export class Hearing {
     else this.table.learn(member, { incarnation, status: 'alive' }, 'told', from.peer)
   }
 
-  /** Handles the incarnation that `member` names for itself. @returns whether that is the newest known one. */
+  /** Records the incarnation that `member` reports for itself. @returns whether it is the newest known one. */
   private speaks(member: Member, incarnation: Incarnation): boolean {
     if (!isPlausible(incarnation) || incarnation < member.incarnation) {
       this.context.ignored.stale += 1
@@ -96,7 +96,7 @@ export class Hearing {
     return true
   }
 
-  /** The member may not know that it is accused, so it is told. */
+  /** Notifies the member of an accusation against it, which it may not know about. */
   private tellOfDoubt(member: Member): void {
     if (member.isConnected || member.isNeighbour) this.suspicions.tell(member)
   }

@@ -25,7 +25,7 @@ export function compareTimes(left: HybridTime, right: HybridTime): number {
 export class HybridClock {
   private last: HybridTime = { wallMs: 0, counter: 0 }
 
-  /** Makes every time from `next` later than `time`. */
+  /** Ensures that `next` returns only times later than `time`. */
   observe(time: HybridTime): void {
     if (compareTimes(time, this.last) > 0) this.last = { wallMs: time.wallMs, counter: time.counter }
   }

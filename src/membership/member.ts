@@ -60,24 +60,24 @@ export class Member {
   isNeighbour = false
   /** The member or the network closed the connection, and nothing was heard from the member since. */
   hasClosed = false
-  /** The time of its last message on a stream. */
+  /** When the member's last stream message arrived. */
   heardAt: BootMs | undefined
-  /** The time of its own last contact, gossip included. */
+  /** When the last message from the member itself arrived, including gossip. */
   lastSeen: BootMs | undefined
   /** When this node last learnt, from any source, that the member is alive. */
   updateAt: BootMs | undefined
-  /** The number of its newest heartbeat. */
+  /** The sequence number of the member's newest heartbeat. */
   sequence = 0
-  /** The number of its last ping to this node. */
+  /** The sequence number of the member's last ping to this node. */
   lastPing = 0
-  /** Until then it counts as busy, because it has refuted a suspicion, or has started and not answered this node yet. */
+  /** The member gets longer timeouts until this time, because it refuted a suspicion, or has just started and not yet answered this node. */
   busyUntil: BootMs | undefined
   roundTrip: RoundTrip | undefined
   probe: Probe | undefined
   suspicion: Suspicion | undefined
   tombstone: Timer | undefined
   linkFault: LinkFault | undefined
-  /** The member's part in the hash of the table. */
+  /** The member's contribution to the table hash. */
   digestHigh = 0
   digestLow = 0
 

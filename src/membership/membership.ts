@@ -38,7 +38,7 @@ interface MembershipInit {
   /** Higher than in any earlier generation of this node; the driver keeps it on disk. At least 1. */
   readonly life: number
   readonly options: MembershipOptions
-  /** The same for members that are far away. When absent, `options`. */
+  /** The options for distant members. Defaults to `options`. */
   readonly farOptions?: MembershipOptions | undefined
   /** Includes this node. */
   readonly roster: MemberRoster
@@ -46,7 +46,7 @@ interface MembershipInit {
   readonly now: BootMs
   /** Signs with this node's key. */
   readonly signRecord: SignRecord
-  /** Checks with the key that belongs to the id `peer`. */
+  /** Verifies a signature with the public key of `peer`. */
   readonly verifyRecord: VerifyRecord
 }
 
@@ -65,7 +65,7 @@ export class Membership {
   private readonly antiEntropy: AntiEntropy
   private connections = 0
   private hasLeft = false
-  /** When this process last noticed that it had stood still; at first, when it started. */
+  /** When this process last noticed that it had stalled; initially, when it started. */
   private lateAt: BootMs
 
   constructor(init: MembershipInit) {
@@ -132,7 +132,7 @@ export class Membership {
     return { ...member.view(), self: true, record: this.beacon.record, lastSeen: this.context.now }
   }
 
-  /** Advances the time, and notices when this process was away or late. */
+  /** Advances the time, and detects whether this process was suspended or stalled. */
   private advance(now: BootMs): void {
     const { context } = this
     assert(now >= context.now, 'the clock does not go back')
@@ -288,7 +288,7 @@ export class Membership {
     member.isConnected = false
     this.connections -= 1
     if (!member.isNeighbour || !member.isThere) return
-    // An absence of this process breaks connections even to healthy peers.
+    // A stall of this process breaks connections even to healthy peers.
     const isOurFault = this.context.now - this.lateAt < this.context.options.probePeriodMs
     member.hasClosed = byPeer && !isOurFault
     // A ping that was under way is lost with the connection, so it is sent again.

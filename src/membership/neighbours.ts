@@ -1,22 +1,21 @@
 /**
- * Decides which members watch each other. Up to `fullMeshMax` members, all are neighbours of each other. In a larger
- * mesh the roster is arranged on several pseudo-random rings, which are the same at every node, and the neighbours of a
- * member are the two next to it on each ring. The union of r ≥ 2 random rings is an expander with overwhelming
- * probability: any two members are few hops apart, and no small set of failed machines cuts off others.
+ * Decides which members monitor each other. Up to `fullMeshMax` members, all are neighbours of each other. In a larger mesh the roster is
+ * arranged on several pseudo-random rings, which are the same at every node, and the neighbours of a member are the two next to it on
+ * each ring. The union of r ≥ 2 random rings is an expander with overwhelming probability: any two members are few hops apart, and no
+ * small set of failed machines cuts off others.
  *
- * Each ring is read twice. Read *with all members*, it keeps both sides of a partition dialling each
- * other, so the first connection that succeeds heals it. Read *with only the members that are there*, it keeps the rest
- * of a mesh connected when most machines are off, as they are in a household at night. While all members are there,
- * both readings give the same neighbours.
+ * Each ring is read twice. Read *with all members*, it keeps both sides of a partition dialling each other, so the first successful
+ * connection heals the partition. Read *with only the alive or suspect members*, it keeps the rest of a mesh connected when most machines
+ * are off, as in a household at night. While all members are up, both readings give the same neighbours.
  *
- * The relation is symmetric, so both ends want the connection, and a node can compute the neighbours of any member.
- * Rejected: random partners chosen by each node (this needs a protocol to agree on and repair them: HyParView), and
- * connections between all members (999 peers, with as many streams, where libp2p allows 300 connections).
+ * The relation is symmetric, so both ends want the connection, and a node can compute the neighbours of any member. Rejected: random
+ * partners chosen by each node (this needs a protocol to agree on and repair them: HyParView), and connections between all members (999
+ * peers, with as many streams, where libp2p allows 300 connections).
  */
 import { type PeerId, present } from '../base/index.ts'
 import { mix } from './peer-hash.ts'
 
-/** The golden ratio in 32 bits. It spreads the numbers of the rings into salts that are far apart. */
+/** The golden ratio in 32 bits. Multiplying a ring's number by it gives well-spread salts. */
 const SALT = 0x9e3779b9
 
 interface Place {
@@ -26,9 +25,9 @@ interface Place {
 }
 
 export class Rings {
-  /** For each ring and place, the index of the peer that stands there. */
+  /** For each ring, the index of the peer at each position. */
   private readonly order: readonly Uint16Array[]
-  /** For each ring, the place of each peer. */
+  /** For each ring, the position of each peer. */
   private readonly places: readonly Uint16Array[]
 
   /** @param peers the roster in any order. This class refers to peers by their index in it. */

@@ -90,7 +90,7 @@ const donationPolicySchema = z.looseObject({
   accepts_sensitive_training_data: flag,
 })
 
-/** One device as its owner offers it. */
+/** One GPU as its node advertises it. */
 const gpuSchema = z.looseObject({
   uuid: z.string(),
   name: z.string(),
@@ -106,11 +106,11 @@ const gpuSchema = z.looseObject({
   state: z
     .enum(['free', 'leased', 'shared', 'foreign', 'quarantined', 'probation', 'withheld'])
     .catch('withheld'),
-  /** Code of the reason vocabulary; missing for `free`. */
+  /** A reason code; missing for `free`. */
   reason: text,
-  /** The user of the device, as text for people: a task id, or `4242 blender`. */
+  /** Who uses the device, for display: a task id, or `4242 blender`. */
   held_by: text,
-  /** That is a program of the owner with less memory than a desktop may have. */
+  /** The holder is a program of the machine's owner whose GPU memory use is within the allowance for a desktop. */
   small_holder: flag,
   /** Devices with the same number are connected by NVLink. */
   nvlink_group: count,
@@ -159,56 +159,53 @@ export const nodeRecordSchema = z
     probe_failures: texts,
 
     // Additive fields of this mesh.
-    /** The owner's libp2p identity; must be the sender's. */
+    /** The node's libp2p identity; must match the sender's. */
     peer_id: text,
-    /** Multiaddrs at which the owner can be dialled, best first. */
+    /** Multiaddrs at which the node can be dialled, best first. */
     addresses,
-    /** The addresses that the owner would have on overlay networks that it has not allowed. */
+    /** The node's addresses on overlay networks that it is not configured to use. */
     unused_addresses: addresses,
-    /** Base URLs of the owner's façade. */
+    /** Base URLs of the node's façade. */
     facade_urls: addresses,
-    /** Whether the owner accepts work of other nodes. Missing means no. */
+    /** Whether the node accepts work from other nodes. Missing means no. */
     remote_execute: flag,
-    /** The owner's system runs no commands, so `remote_execute` is false. `lends`: it permits the rest of what `populi lend on` does. */
+    /** The node's system cannot run commands, so `remote_execute` is false. `lends`: the other effects of `populi lend on` are enabled. */
     no_commands: z.looseObject({ lends: flag }).nullish(),
     /** How readily the owner lends the machine: `first`, `normal` or `last`. Missing means `normal`. */
     lending: text,
     /** The setting `node.role`: `production`, `workstation` or `legacy`. */
     fleet_role: text,
-    /** Executions under the owner's guardian when the record was made. */
+    /** The number of executions under the node's guardian when the record was built. */
     running_tasks: count,
-    /** `auto`, `always` or `never`: whether the owner is willing to vote in the authority. Missing means `auto`. */
+    /** `auto`, `always` or `never`: whether the node is willing to vote in the authority. Missing means `auto`. */
     voter_policy: text,
-    /** `authority.voter` was set on the machine, so its battery does not count. */
+    /** `authority.voter` was set explicitly, so the machine's battery is ignored when voters are chosen. */
     voter_policy_set: flag,
-    /**
-     * `older` or `lost`: the node's disk has forgotten votes or entries, and it may not vote until the group has taken
-     * it back.
-     */
+    /** `older` or `lost`: the node's disk has lost Raft votes or entries, and the node must not vote until the group has readmitted it. */
     rejoining: text,
-    /** A copy of the owner's data directory was started lately, at this address if it has one. */
+    /** A copy of the node's data directory was started recently. Holds the copy's address, if it has one. */
     copy_at: texts,
     /** The switch `remote` is off, so the schedules of this machine may run only on itself. */
     remote_off: flag,
-    /** The setting `lease.bind` is off, so the owner runs tasks of other nodes only under a lease. */
+    /** The setting `lease.bind` is off, so the node runs tasks of other nodes only under a lease. */
     needs_leases: flag,
-    /** Why leases cannot rely on the owner's boot clock: `wsl`, `unreliable` by its setting, or it was seen `behind` or `ahead`. */
+    /** Why leases cannot rely on the node's boot clock: `wsl`, `unreliable` (configured), or `behind` or `ahead` (measured). */
     unreliable_clock: text,
     /** The machine sleeps and travels, so its absence is normal. */
     laptop: flag,
-    /** The owner has rules. `hear` lists the types of events that they need, each with the time in ms that a task must have run. */
+    /** Present if the node has rules. `hear` maps each event type that they subscribe to onto a task's minimum run time in ms. */
     rules: z.looseObject({ hear: z.record(z.string(), z.number()), muted: flag }).nullish(),
     /** The node votes, but never executes tasks. */
     witness: flag,
-    /** Names of the functions that a program registered at the owner, which runs only these. Missing means none. */
+    /** Names of the functions that an embedding program registered on the node, which runs no others. Missing means none. */
     functions: z
       .array(z.string().max(LIMITS.functionNameCharsMax))
       .max(LIMITS.functionsMax)
       .readonly()
       .nullish(),
-    /** The names in the owner's `[paths]`. The paths themselves stay there. */
+    /** The names in the node's `[paths]`. The paths themselves are not published. */
     path_names: z.array(z.string().max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().nullish(),
-    /** GPUs that get no work, with a code of the reason vocabulary. */
+    /** GPUs that get no work, each with a reason code. */
     gpus_withheld: z
       .array(z.looseObject({ uuid: z.string(), reason: z.string(), since_unix_ms: z.number().int() }))
       .max(LIMITS.gpuDevicesMax)
@@ -221,29 +218,29 @@ export const nodeRecordSchema = z
     gpus: z.array(gpuSchema).max(LIMITS.gpuDevicesMax).readonly().nullish(),
     /** The memory in MiB that a new task may use on each of `gpus`. It is rounded, so that it seldom changes. */
     gpu_free_mib: z.array(z.number().int().nonnegative()).max(LIMITS.gpuDevicesMax).readonly().nullish(),
-    /** The same two for AMD's GPUs, with an architecture such as `gfx1030` in `compute`. Older nodes take all of `gpus` for NVIDIA's. */
+    /** Like `gpus` and `gpu_free_mib`, for AMD, with an architecture such as `gfx1030` in `compute`. Separate, because older nodes treat all `gpus` as NVIDIA. */
     amd_gpus: z.array(gpuSchema).max(LIMITS.gpuDevicesMax).readonly().nullish(),
     amd_gpu_free_mib: z.array(z.number().int().nonnegative()).max(LIMITS.gpuDevicesMax).readonly().nullish(),
-    /** How much more the owner can take of files that are uploaded with tasks. It is measured and rounded, so that it seldom changes. */
+    /** Free space on the node for files uploaded with tasks. It is measured and rounded, so that it seldom changes. */
     files_room_bytes: count,
-    /** Reasons why the owner cannot enforce limits of commands; empty when it can. Missing means that its version knows no limits. */
+    /** Why the node cannot enforce resource limits; empty when it can. Missing means that its version does not support limits. */
     limit_obstacles: texts,
-    /** The program with which the owner runs containers: `podman` or `docker`. */
+    /** The node's container engine: `podman` or `docker`. */
     container_engine: text,
-    /** Its last call has failed. */
+    /** The last call to the container engine failed. */
     container_engine_down: z.boolean().nullish(),
-    /** Why the owner cannot confine guests, and the ends of the peer ids of the submitters that it trusts. Missing means that it takes all. */
+    /** Why the node cannot confine guests, and the peer id suffixes of the submitters that it trusts. Missing means that it accepts all submitters. */
     no_guests: z
       .looseObject({
         reason: z.string(),
         trusted: z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.rosterMax).readonly(),
       })
       .nullish(),
-    /** The cores and memory that the owner gives out to tasks. */
+    /** The cores and memory that the node offers to tasks. */
     capacity: z.looseObject(amount).nullish(),
     /**
-     * The part of them that tasks have reserved. `by` is the end of the submitter's peer id. An entry without it has the other
-     * submitters, and what is held back for waiting tasks. `tasks` counts those with cores.
+     * The part of `capacity` that tasks have reserved. `by` is a suffix of the submitter's peer id. An entry without `by` covers the
+     * other submitters, and what is held back for waiting tasks. `tasks` counts the tasks that reserve cores.
      */
     reserved: z
       .array(z.looseObject({ ...amount, by: text, tasks: z.int().nonnegative() }))
@@ -253,9 +250,9 @@ export const nodeRecordSchema = z
     /** The cores and memory that are in use without a reservation, beyond one core for each task. Rounded, so that it seldom changes. */
     other_use: z.looseObject(amount).nullish(),
     on_battery: flag,
-    /** Changes whenever the models that the owner shares do. Missing means that it shares none. */
+    /** Changes whenever the node's shared models change. Missing means that it shares none. */
     models_version: count,
-    /** The network cards through which the owner may be woken, each with its IPv4 address such as `192.168.1.20/24`. Missing means that it may not. */
+    /** The node's wake-on-LAN network cards, each with its IPv4 address such as `192.168.1.20/24`. Missing means that waking is not allowed. */
     wake_cards: z
       .array(
         z.looseObject({
@@ -266,7 +263,7 @@ export const nodeRecordSchema = z
       .max(LIMITS.wakeCardsMax)
       .readonly()
       .nullish(),
-    /** Names of the features that the owner's version knows (`base/features.ts`). Missing means none: version 0.1. */
+    /** The protocol features that the node's version supports (`base/features.ts`). Missing means none: version 0.1. */
     features: texts,
     /** Rises with each change within one incarnation. Set when the record is published. */
     record_version: count,
@@ -278,7 +275,7 @@ export const nodeRecordSchema = z
 
 export type NodeRecord = Readonly<z.output<typeof nodeRecordSchema>>
 
-/** Whether the node that the record describes knows `feature`. A node without a record counts as one that does not. */
+/** Whether the record's node supports `feature`. False if there is no record. */
 export const knowsFeature = (record: NodeRecord | undefined, feature: ProtocolFeature): boolean =>
   record?.features?.includes(feature) === true
 

@@ -25,8 +25,8 @@ export interface MembershipOptions {
   readonly rings: number
 
   /**
-   * The interval of the probes; each probes the next neighbour. A shorter interval detects failures sooner; a longer
-   * one causes less traffic and is more patient with slow machines.
+   * The interval between probes, each of which targets the next neighbour. A shorter interval detects failures sooner; a longer one
+   * causes less traffic and tolerates slower machines.
    */
   readonly probePeriodMs: number
   /**
@@ -51,8 +51,8 @@ export interface MembershipOptions {
   readonly closedProbeMs: number
 
   /**
-   * The minimum time to refute: two probes, and the way of gossip there and back. It is multiplied by log10 N, because
-   * gossip takes log N hops. 0: no suspicion; a member is dead after the first failed probe.
+   * The minimum time to refute: two probes plus a gossip round trip. It is multiplied by log10 N, because gossip takes log N hops. 0: no
+   * suspicion; a member is dead after the first failed probe.
    */
   readonly suspicionMs: number
   /**
@@ -70,8 +70,8 @@ export interface MembershipOptions {
    */
   readonly closedSuspicionMs: number
   /**
-   * A node that only heard of a suspicion probes the member itself after this many times the longest time to refute,
-   * because all witnesses must be gone by then.
+   * When a node that knows of a suspicion only by gossip probes the member itself, as a multiple of the longest time to refute. By then
+   * all witnesses must be gone.
    */
   readonly fallbackTimes: number
   /**
@@ -80,14 +80,11 @@ export interface MembershipOptions {
    */
   readonly freshMs: number
   /**
-   * A member that has refuted a suspicion is probed and suspected like one far away for this long, because it will
-   * probably be late again. So is one that has started, until its first answer. 0: off.
+   * After refuting a suspicion, a member gets the timeouts of a distant member for this long, because it will probably be late again. So
+   * does a member that has just started, until its first answer. 0: off.
    */
   readonly busyMs: number
-  /**
-   * After this many consecutive probes that only other nodes got an answer to, the link counts as faulty and its
-   * connection is dialled again.
-   */
+  /** After this many consecutive probes that were answered only indirectly, the link counts as faulty and is redialled. */
   readonly linkFaultProbes: number
 
   /** Lifeguard's S: the maximum local health score. 0: off. */
@@ -98,9 +95,8 @@ export interface MembershipOptions {
    */
   readonly lateMs: number
   /**
-   * A call that is this late means that the process was away (sleep, SIGSTOP). It then probes all neighbours again
-   * before it accuses any member, and compares its table with theirs. That is too much work for a process that only
-   * waited for the CPU. Infinity: off.
+   * A call that is this late means that the process was suspended (sleep, SIGSTOP). It then probes all neighbours again before it accuses
+   * any member, and compares its table with theirs. That is too much work for a process that only waited for the CPU. Infinity: off.
    */
   readonly absentAfterMs: number
 
@@ -142,10 +138,7 @@ const COMMON = {
 } as const
 
 export const MEMBERSHIP_PRESETS = {
-  /**
-   * One house. With 5 members a killed process is detected after 0.7 s and a silent one after 4.5 s; with 1000 members
-   * a silent one after 11 s.
-   */
+  /** One site. With 5 members a killed process is detected after 0.7 s and a silent one after 4.5 s; with 1000 members a silent one after 11 s. */
   lan: {
     ...COMMON,
     probePeriodMs: 1000,
@@ -163,8 +156,8 @@ export const MEMBERSHIP_PRESETS = {
     syncIntervalMs: 30_000,
   },
   /**
-   * Several houses. The times are longer than an overlay network needs to change its path. With 5 members a killed
-   * process is detected after 9 s and a silent one after 25 s.
+   * Several sites. The times are longer than an overlay network needs to change its path. With 5 members a killed process is detected
+   * after 9 s and a silent one after 25 s.
    */
   wan: {
     ...COMMON,
@@ -203,7 +196,7 @@ export const MEMBERSHIP_PRESETS = {
   },
 } as const satisfies Record<string, MembershipOptions>
 
-/** A preset for near machines, with the timeouts for those that are far away: that of `wan`. */
+/** The options of a preset, and those for distant members: `wan` if the preset is `lan`, otherwise the same. */
 export const membershipTimings = (
   preset: keyof typeof MEMBERSHIP_PRESETS,
 ): { readonly options: MembershipOptions; readonly farOptions: MembershipOptions } => ({

@@ -1,14 +1,14 @@
 /**
- * The admin orders in force, one for each node and field. This is a last-writer-wins map (Shapiro et al., 2011, §3.2.1)
- * under the total order of `compareOrders`. Tables that have received the same orders are equal, whatever the sequence.
- * So anti-entropy only has to find out which orders the other side lacks, and may repeat itself.
+ * The admin orders in force, one for each node and field. This is a last-writer-wins map (Shapiro et al., 2011, §3.2.1) under the total
+ * order of `compareOrders`. Tables that have received the same orders are equal, whatever the sequence. So anti-entropy only has to find
+ * the orders that the other side lacks, and may resend them.
  *
- * An order that lifts another one is kept as long as the node belongs to the mesh. Otherwise a machine that was away
- * would bring the old order back. There are at most four orders per machine of the roster and few expulsions, so none is ever dropped.
+ * An order that lifts another one is kept as long as the node belongs to the mesh. Otherwise a machine that was offline would bring the
+ * old order back. There are at most four orders per machine of the roster and few expulsions, so none is ever dropped.
  *
- * Expulsions are kept for each issuer, because it depends on all of them who belongs to the mesh. The other orders of an
- * expelled machine are removed, and not accepted again. An order that such an order had replaced comes back with the next
- * comparison with a table that has kept it.
+ * Expulsions are kept per issuer, because all of them together decide who belongs to the mesh. All other orders issued by an expelled
+ * machine are removed, and not accepted again. An earlier order that one of them had replaced is restored by the next sync with a table
+ * that still has it.
  */
 import { LIMITS, type PeerId, type UnixMs } from '../base/index.ts'
 import type { AdminState } from './admin-state.ts'
@@ -53,9 +53,9 @@ export class OrderTable {
   private verdict: ExpulsionVerdict = judgeExpulsions([])
 
   /**
-   * @param here by default all clocks are equal.
-   * @param self the node that has this table. Its own expulsions always count here.
-   * @param isKnown whether the machine has a place in the roster. When it loses that, its orders do not count any more.
+   * @param here converts an issuer's time to this node's clock; by default unchanged.
+   * @param self this node. Expulsions that it issued always count in this table.
+   * @param isKnown whether a machine is in the roster. Once it is removed, its orders no longer count.
    */
   constructor(
     here: TimeHere = (_, time) => time,
@@ -122,15 +122,15 @@ export class OrderTable {
     )
   }
 
-  /** @param now the wall clock, by which an order about maintenance ends by itself. */
+  /** @param now the wall-clock time, used to expire maintenance orders. */
   adminState(subject: PeerId, now: UnixMs): AdminState {
-    // Most meshes have no orders, and every lease request asks for them.
+    // Fast path: most meshes have no orders, and this runs for every lease request.
     if (this.held.size === 0) return FREE
     const [quarantine, maintenance, retire] = ORDER_FIELDS.map((field) => this.says(subject, field))
     const isUnderWay = maintenance?.field === 'maintenance' && maintenance.on
     return {
       isQuarantined: quarantine?.on === true,
-      // Everything that a retired machine may not do, an expelled one may not do either.
+      // An expelled machine has all the restrictions of a retired one.
       isRetired: retire?.on === true || this.isOut(subject),
       ...(this.says(subject, 'freeze')?.on === true && { hasFreezeOrder: true }),
       maintenance:
@@ -177,7 +177,7 @@ export class OrderTable {
     })
   }
 
-  /** Decides again who is expelled. Call it when the roster has changed. @returns whether the result is another one. */
+  /** Recomputes which machines are expelled. Call it when the roster has changed. @returns whether the result changed. */
   judge(): boolean {
     const before = this.verdict.out
     this.verdict = judgeExpulsions(this.expulsions(), this.self)

@@ -44,12 +44,12 @@ const about = {
   scopeId: z.string().max(LIMITS.idBytesMax),
   issuer: peer,
   subject: peer,
-  /** When the order was given, as hybrid time. Whether it is plausible is checked with the rest. */
+  /** When the order was issued, as hybrid time. Its plausibility is checked when the order is validated. */
   wallMs: z.number().int().nonnegative(),
   counter: z.number().int().nonnegative().max(LIMITS.orderCounterMax),
   /** `false` lifts an earlier order. */
   on: z.boolean(),
-  /** Text for people. */
+  /** A human-readable explanation. */
   reason: z.string().min(1).max(LIMITS.orderReasonCharsMax).optional(),
 }
 
@@ -59,7 +59,7 @@ const maintenance = z.object({
   ...about,
   /** The maintenance ends by itself at this time, by the wall clock of the node that evaluates the order. */
   untilUnixMs: unixMs.optional(),
-  /** Running work is ended at this time, with its usual grace. */
+  /** Running work is terminated at this time, with its usual grace period. */
   drainDeadlineUnixMs: unixMs.optional(),
 })
 const retire = z.object({ field: z.literal('retire'), ...about })

@@ -8,28 +8,28 @@ import { Timer } from './agenda.ts'
 export class Probe {
   readonly timer: Timer
   isUnderWay = false
-  /** The number of its ping; rises with each probe of this node. */
+  /** The sequence number of the ping; increases with each probe that this node sends. */
   number = 0
   sentAt = 0 as BootMs
   endsAt = 0 as BootMs
   /** The factor of local health with which `endsAt` was set. */
   factor = 1
-  /** It is the regular probe of its period. */
+  /** Whether this is the regular round-robin probe of its period. */
   isInTurn = false
-  /** This process stood still meanwhile, so the time until the answer says nothing about the member. */
+  /** This process stalled during the probe, so the round-trip time says nothing about the member. */
   isPostponed = false
-  /** Other nodes have already been asked. */
+  /** Indirect probes have already been requested. */
   isIndirect = false
   /** The member had closed its connection when the probe began, so redialling must succeed soon. */
   isHurried = false
-  /** The ping told the member of an accusation, so its answer should have refuted it. */
+  /** The ping carried an accusation, which the member's ack should refute. */
   isAccusing = false
-  /** The number of other nodes that were asked and can answer in time, and of those that reported no answer. */
+  /** `nacksDue`: the nodes that were asked to probe and can reply in time. `nacks`: those that reported no answer. */
   nacksDue = 0
   nacks = 0
-  /** The member answered another node. `true`: it had also heard this node's ping. */
+  /** Set if the member answered an indirect probe. `true` if it had also received this node's direct ping. */
   relayed: boolean | undefined
-  /** Consecutive probes that only other nodes got an answer to. */
+  /** Consecutive probes that were answered only indirectly. */
   faults = 0
 
   constructor(fire: () => void) {

@@ -21,9 +21,9 @@ import { RoundTrip } from './rtt.ts'
 import type { Ack, PingReq, Relayed } from './stream-messages.ts'
 import type { Table } from './table.ts'
 
-/** The part of a probe's remaining time after which a nack is sent. The rest is for its way back. */
+/** The fraction of a probe's remaining time after which a nack is sent. The rest allows for the nack's delivery. */
 const NACK_PART = 0.8
-/** The timeout is at most this part of a probe, so that there is time to ask other nodes. */
+/** The direct ping's timeout is at most this fraction of a probe, which leaves time for indirect probes. */
 const DIRECT_PART = 0.5
 
 export interface ProbeOutcomes {
@@ -52,20 +52,20 @@ export class Prober {
     context.after(this.turn, context.random.float() * context.options.probePeriodMs)
   }
 
-  /** A number that no other ping of this node has. */
+  /** Returns a ping sequence number that is unique on this node. */
   newNumber(): number {
     this.lastNumber += 1
     return this.lastNumber
   }
 
-  /** The number of probes under way of members that are not neighbours. */
+  /** The number of in-flight probes whose target is not a neighbour. */
   get awayCount(): number {
     let count = 0
     for (const member of this.underWay.values()) if (!member.isNeighbour) count += 1
     return count
   }
 
-  /** Probes `member`, in its turn or because something happened to it, unless a probe of it is under way. */
+  /** Starts a regular or event-triggered probe of `member`, unless one is already in flight. */
   start(member: Member, isInTurn = false): void {
     member.probe ??= new Probe(() => this.timeOut(member))
     const { probe } = member
@@ -97,7 +97,7 @@ export class Prober {
     })
   }
 
-  /** Gives the probe its full time from now. @returns that time. */
+  /** Restarts the probe's timer with its full duration. @returns that duration in ms. */
   private arm(member: Member, probe: Probe): number {
     const { context } = this
     const { factor } = context.health
@@ -125,7 +125,7 @@ export class Prober {
   acked(member: Member, ack: Ack): void {
     const { probe } = member
     if (probe === undefined) return
-    // However late the answer is, the link works in both directions, and a new connection would only be more work.
+    // Even a late ack proves that the link works in both directions, so redialling would only add load.
     probe.faults = 0
     if (!probe.isUnderWay || probe.number !== ack.number) return
     if (!probe.isPostponed) this.measure(member, probe)
@@ -133,10 +133,7 @@ export class Prober {
     this.outcomes.answered(member, probe)
   }
 
-  /**
-   * An answer that has waited in queues warns of overload before any probe fails. The score that it causes makes probes
-   * four times as long as that wait.
-   */
+  /** Queueing delay in an ack signals overload before any probe fails. It raises the health score so that probes last four times that delay. */
   private measure(member: Member, { sentAt, isInTurn }: Probe): void {
     const { context } = this
     const sampleMs = context.now - sentAt
@@ -162,7 +159,7 @@ export class Prober {
     if (probe !== undefined) probe.nacks += 1
   }
 
-  /** This process was late, so answers may be waiting for it. Sending the pings again would make it later still. */
+  /** Extends the in-flight probes after a stall, because their acks may be queued. Resending the pings would delay this process further. */
   postpone(): void {
     for (const member of this.underWay.values()) {
       if (member.probe === undefined) continue
@@ -171,7 +168,7 @@ export class Prober {
     }
   }
 
-  /** Repeats the probes under way, because this process was not there to receive their answers. */
+  /** Restarts the in-flight probes, because this process was suspended and could not receive their acks. */
   restart(): void {
     for (const member of [...this.underWay.values()]) {
       if (member.probe !== undefined) this.end(member.probe)
@@ -183,7 +180,7 @@ export class Prober {
     if (member.probe?.isUnderWay === true) this.end(member.probe)
   }
 
-  /** A member far away shares its turn with a near one, so that it does not make the probes of near members rarer. */
+  /** A distant member shares its probe period with a nearby one, so that nearby members are not probed less often. */
   private takeTurn(): void {
     const { context } = this
     context.after(this.turn, context.options.probePeriodMs * context.health.factor)
@@ -220,7 +217,7 @@ export class Prober {
       this.context.agenda.set(probe.timer, probe.endsAt)
       return
     }
-    // Overload has set in since the probe began.
+    // Local health has worsened since the probe began, so the probe gets more time.
     if (this.context.health.factor > probe.factor) return void this.arm(member, probe)
     this.end(probe)
     if (probe.relayed !== undefined) {
@@ -252,7 +249,7 @@ export class Prober {
       ...(probe.isAccusing ? { accused: member.incarnation } : {}),
     }
     for (const { peer, isFar } of this.others(member)) {
-      // The probe of a near member may end before a nack from far away can arrive.
+      // The probe of a nearby member may end before a distant node's nack can arrive, so that nack is not expected.
       if (member.isFar || !isFar) probe.nacksDue += 1
       context.emit({ type: 'send', peer, message, patienceMs: 0 })
     }

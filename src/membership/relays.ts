@@ -25,7 +25,7 @@ export class Relays {
   private readonly context: Context
   private readonly table: Table
   private readonly prober: Prober
-  /** By the number of this node's ping. */
+  /** Keyed by the sequence number of this node's ping. */
   private readonly underWay = new Map<number, Relay>()
 
   constructor(context: Context, table: Table, prober: Prober) {
@@ -34,7 +34,7 @@ export class Relays {
     this.prober = prober
   }
 
-  /** Answers `ping`. If the ping contained an accusation, this node's incarnation was raised before. */
+  /** Answers `ping`. If the ping carried an accusation, the caller has already raised this node's incarnation. */
   answer(from: Member, { number, onBehalfOf }: Ping): void {
     const asker = onBehalfOf === undefined ? undefined : this.table.find(onBehalfOf.peer)
     if (onBehalfOf === undefined) from.lastPing = number
@@ -93,7 +93,7 @@ export class Relays {
     })
   }
 
-  /** Drops all relays after an absence, because the asking nodes have given up by now. */
+  /** Drops all relays after this process was suspended, because the requesting nodes have timed out by now. */
   clear(): void {
     for (const { timer } of this.underWay.values()) this.context.agenda.cancel(timer)
     this.underWay.clear()

@@ -32,12 +32,12 @@ export class RoundTrip {
     this.smoothedMs += ALPHA * (sampleMs - this.smoothedMs)
   }
 
-  /** The least that the path takes. A busy machine often answers late although it is near, but rarely always. */
+  /** The minimum of the recent round trips, as an estimate of the path's latency. A busy nearby machine is often late, but rarely every time. */
   get leastMs(): number {
     return Math.min(...this.recentMs)
   }
 
-  /** There is another connection, whose path may be shorter or longer. */
+  /** Called for a new connection, whose path may differ. The next sample replaces the recent ones. */
   startOver(): void {
     this.isOld = true
   }

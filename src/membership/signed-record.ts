@@ -1,8 +1,7 @@
 /**
- * A node record with its author's signature. The signature is needed because records also come from other nodes than
- * their author (anti-entropy), and a record says where its author is dialled. It covers the author, the generation, the
- * version and the record, in the canonical encoding of `encode`. The driver signs and checks, because a core has no
- * cryptography.
+ * A node record with its author's signature. The signature is needed because other nodes relay records (anti-entropy), and a record holds
+ * the addresses at which its author is dialled. It covers the author, the generation, the version and the record, in the canonical
+ * encoding of `encode`. The driver signs and verifies, because a core has no cryptography.
  */
 import { z } from 'zod'
 import { bytesSchema, encode, type PeerId } from '../base/index.ts'

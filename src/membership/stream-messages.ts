@@ -19,7 +19,7 @@ import { incarnationSchema, peerSchema } from './wire-fields.ts'
  */
 export const BUCKETS = 64
 
-/** Chosen by the asking node, and only meaningful to it. */
+/** Matches a reply to its request. Chosen by the requester, and meaningless to other nodes. */
 const numberSchema = z.number().int().nonnegative()
 
 const pingSchema = z.object({
@@ -41,10 +41,7 @@ const ackSchema = z.object({
   number: numberSchema,
   /** The incarnation of the sender, after the refutation that the ping may have caused. */
   incarnation: incarnationSchema,
-  /**
-   * The answer to `onBehalfOf`: whether that member's own ping with that number had arrived as well. It shows the
-   * broken direction.
-   */
+  /** Reply to `onBehalfOf`: whether that member's direct ping also arrived. This shows which direction of the link is broken. */
   heardDirectly: z.boolean().optional(),
 })
 
@@ -73,9 +70,9 @@ const nackSchema = z.object({ type: z.literal('nack'), number: numberSchema })
 
 const syncSchema = z.object({
   type: z.literal('sync'),
-  /** The hash of the sender's table. Equal tables have equal hashes, whatever the order of events. */
+  /** The hash of the sender's membership table. Equal tables have equal hashes, whatever the order of updates. */
   hash: z.string().max(LIMITS.idBytesMax),
-  /** The hash of each part of the table. Sent in answer to a `sync` with another hash. */
+  /** The hash of each bucket of the table. Sent in reply to a `sync` whose hash differs. */
   buckets: z.array(z.number().int().nonnegative()).length(BUCKETS).readonly().optional(),
 })
 
@@ -90,10 +87,7 @@ const rowSchema = z.object({
 const rowsSchema = z.object({
   type: z.literal('rows'),
   rows: z.array(rowSchema).max(LIMITS.syncRowsMax).readonly(),
-  /**
-   * The parts of the table to which the rows belong. They are complete: a member of these parts without a row is unseen
-   * at the sender.
-   */
+  /** The buckets that `rows` covers in full: a member of these buckets that has no row is `unseen` at the sender. */
   buckets: z
     .array(
       z
@@ -104,7 +98,7 @@ const rowsSchema = z.object({
     )
     .max(BUCKETS)
     .readonly(),
-  /** Whether the receiver should answer with its own rows of these parts that differ. */
+  /** Whether the receiver should reply with its own differing rows from these buckets. */
   isAsking: z.boolean(),
 })
 

@@ -20,7 +20,7 @@ import type { MembershipOptions } from './options.ts'
 const ACCUSERS_KEPT = 16
 
 export class Suspicion {
-  /** Fires for the verdict; if this node is no witness, for its own probe of the member. */
+  /** Fires when the member is to be declared dead or, if this node is not a witness, when it should probe the member itself. */
   readonly timer: Timer
   /** Fires when this node should report its finding, unless enough other nodes have done so. */
   readonly sayTimer: Timer
@@ -28,11 +28,11 @@ export class Suspicion {
   readonly accusers = new Map<PeerId, Evidence>()
   /** The result of this node's own probes; absent while it only knows the reports of others. */
   evidence: Evidence | undefined
-  /** When the time to refute began to count here. */
+  /** When the suspicion timeout started on this node. */
   since: BootMs
   /** The number of other members that could confirm. */
   witnesses = 0
-  /** A random number between 0 and 1 that keeps nodes from acting at the same time. */
+  /** Jitter between 0 and 1, which keeps nodes from acting at the same time. */
   readonly chance: number
   /** Another node has declared the member dead, and this node is checking that by a probe. */
   verdict: { readonly by: PeerId; readonly cause: ChangeCause } | undefined
@@ -53,7 +53,7 @@ export class Suspicion {
     return true
   }
 
-  /** The number of confirmations that are possible and have an effect. */
+  /** The number of confirmations at which the suspicion timeout reaches its minimum. */
   needed(options: MembershipOptions): number {
     return Math.min(options.confirmationsMax, this.witnesses)
   }
@@ -66,15 +66,15 @@ export class Suspicion {
     return closed
   }
 
-  /** Whether this node and all needed confirmations found that the member closed its connections. */
+  /** Whether this node and enough other witnesses found that the member closed its connections. */
   private isClosed(options: MembershipOptions): boolean {
     return this.evidence === 'closed' && this.confirmations('closed') >= this.needed(options)
   }
 
   /**
-   * The time to refute, counted from `since`.
-   * @param leastMs the time with all confirmations.
-   * @param isHeard the member has sent something meanwhile. It runs, and has probably not read the accusation yet.
+   * How long the member has to refute, counted from `since`.
+   * @param leastMs the timeout once all confirmations have arrived.
+   * @param isHeard the member has sent a message meanwhile, so it is running and has probably not read the accusation yet.
    */
   timeoutMs(options: MembershipOptions, leastMs: number, isHeard = false): number {
     const needed = this.needed(options)
@@ -86,7 +86,7 @@ export class Suspicion {
   }
 }
 
-/** The minimum time to refute in a mesh with this many members. */
+/** The minimum suspicion timeout in a mesh with this many members. */
 export function leastSuspicionMs(options: MembershipOptions, members: number): number {
   return options.suspicionMs * Math.max(1, Math.log10(members))
 }

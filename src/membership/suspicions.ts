@@ -31,9 +31,9 @@ import type { Table } from './table.ts'
 
 /** The maximum number of simultaneous probes of members that are not neighbours. Each needs a connection of its own. */
 const AWAY_PROBES_MAX = 8
-/** Witnesses spread their verdicts over this part of the time to refute, because the first verdict is enough. */
+/** Jitter of a witness's verdict, as a fraction of the suspicion timeout. One verdict is enough, so they are staggered. */
 const VERDICT_SPREAD = 0.1
-/** Witnesses spread their reports over this part of the minimum time to refute when there are more of them than needed. */
+/** Jitter of a witness's report, as a fraction of the minimum suspicion timeout. Applies when there are more witnesses than needed. */
 const SAYING_SPREAD = 0.25
 
 export class Suspicions implements ProbeOutcomes {
@@ -70,14 +70,14 @@ export class Suspicions implements ProbeOutcomes {
   failed(member: Member): void {
     const verdict = member.suspicion?.verdict
     if (verdict !== undefined) this.die(member, member.incarnation, verdict.cause, verdict.by)
-    // The member is not a neighbour and was only probed because it connected. Its own neighbours will notice the failure.
+    // A non-neighbour that is not suspected was only probed because it connected. Its own neighbours will notice the failure.
     if (!member.isThere || (!member.isNeighbour && member.suspicion === undefined)) return
     this.witness(member)
     // A suspected member is probed in each period until the suspicion ends, with the accusation in the ping.
     if (member.isThere) this.prober.start(member)
   }
 
-  /** `by` reports that it gets no answer from `member`. @returns whether that is new. */
+  /** Handles a report that `by` gets no answer from `member`. @returns whether the report is new. */
   suspected(member: Member, incarnation: Incarnation, evidence: Evidence, by: Member): boolean {
     if (isOver(member, incarnation)) return false
     if (!this.isFresh(member, incarnation))
@@ -89,7 +89,7 @@ export class Suspicions implements ProbeOutcomes {
     return isUpdate
   }
 
-  /** `by` has waited for a refutation in vain. @returns whether that is new. */
+  /** Handles a report that `by` received no refutation in time and declared `member` dead. @returns whether the report is new. */
   declaredDead(member: Member, incarnation: Incarnation, by: Member): boolean {
     if (isOver(member, incarnation)) return false
     if (by.status !== 'alive' || this.isFresh(member, incarnation))
@@ -98,7 +98,7 @@ export class Suspicions implements ProbeOutcomes {
     return true
   }
 
-  /** The member is dead in the table of `by`. */
+  /** Handles an anti-entropy row in which `by` lists `member` as dead. */
   listedDead(member: Member, incarnation: Incarnation, by: Member): void {
     if (isOver(member, incarnation)) return
     const isOld = member.updateAt === undefined || member.updateAt < this.context.backAt
@@ -118,7 +118,7 @@ export class Suspicions implements ProbeOutcomes {
     this.prober.start(member)
   }
 
-  /** This process was delayed. The time in which it could not receive a refutation does not count. */
+  /** Extends all suspicion timeouts after this process stalled for `ms`, because it could not receive a refutation in that time. */
   postpone(ms: number): void {
     for (const member of this.table.doubted) {
       const { suspicion } = member
@@ -129,7 +129,7 @@ export class Suspicions implements ProbeOutcomes {
     this.prober.postpone()
   }
 
-  /** This process was away. All evidence that it has against others is void, and it probes all its neighbours again. */
+  /** After a long pause of this process, discards all evidence against other members and probes all neighbours again. */
   reconsider(): void {
     for (const member of this.table.doubted) {
       const { suspicion } = member
@@ -170,7 +170,7 @@ export class Suspicions implements ProbeOutcomes {
     this.arm(member, suspicion)
   }
 
-  /** If there are more witnesses than needed, each first waits a moment for the reports of the others. In SWIM no node waits. */
+  /** Reports the suspicion. Unlike in SWIM, if there are more witnesses than needed, each first waits briefly for the others' reports. */
   private say(member: Member, suspicion: Suspicion, evidence: Evidence): void {
     const { random } = this.context
     const options = this.context.timeoutWith(member)
@@ -189,7 +189,7 @@ export class Suspicions implements ProbeOutcomes {
       this.accusations.add(member, suspicion.evidence)
   }
 
-  /** Another node considers the member dead. This node probes the member before it believes that. */
+  /** Verifies by a probe another node's claim that the member is dead. */
   private examine(member: Member, incarnation: Incarnation, cause: ChangeCause, by: Member): void {
     if (!member.isNeighbour || incarnation > member.incarnation)
       this.table.learn(member, { incarnation, status: 'suspect' }, cause, by.peer)
@@ -215,7 +215,7 @@ export class Suspicions implements ProbeOutcomes {
     const { suspicion } = member
     if (suspicion === undefined) return
     if (mayDeclare(suspicion)) {
-      // Since the timer was set, the mesh may have grown, this node's health worsened, or the member spoken.
+      // The deadline may have moved since the timer was set: the mesh grew, local health worsened, or the member sent a message.
       if (this.deadline(member, suspicion) > this.context.now) {
         this.arm(member, suspicion)
         return
@@ -239,10 +239,10 @@ export class Suspicions implements ProbeOutcomes {
     else agenda.set(suspicion.timer, bootMs(suspicion.since + this.pollMs(member, suspicion)))
   }
 
-  /** When a node that is not a witness probes the member itself. */
+  /** How long a node that is not a witness waits before it probes the member itself. */
   private pollMs(member: Member, suspicion: Suspicion): number {
     const { fallbackTimes, suspicionMaxTimes, suspicionMs } = this.context.timeoutWith(member)
-    // The probes are spread over time, because a living member refutes the first one, and the other nodes hear of that.
+    // Stagger the probes: a live member refutes at the first one, and the refutation then reaches the other nodes.
     if (suspicion.verdict !== undefined && !member.isNeighbour) return suspicion.chance * suspicionMs
     return (fallbackTimes + suspicion.chance) * suspicionMaxTimes * this.leastMs(member)
   }
@@ -266,7 +266,7 @@ export class Suspicions implements ProbeOutcomes {
   }
 }
 
-/** Whether the status that the accusation concerns is already final. */
+/** Whether an accusation is obsolete: it names an older incarnation, or the member is already dead or has left. */
 function isOver(member: Member, incarnation: Incarnation): boolean {
   if (incarnation !== member.incarnation) return incarnation < member.incarnation
   return member.status === 'dead' || member.status === 'left'

@@ -54,7 +54,7 @@ export class AntiEntropy {
     if (this.context.self < member.peer) this.compareWith(member)
   }
 
-  /** Compares with all connected neighbours at once, because this process was away. */
+  /** Compares tables with all connected neighbours at once, after a long pause of this process. */
   catchUp(): void {
     for (const member of this.table.neighbours) if (member.isConnected) this.compareWith(member)
   }
@@ -128,7 +128,7 @@ export class AntiEntropy {
       this.table.learn(member, { incarnation, status }, 'anti_entropy', from.peer)
       return
     }
-    // The incarnation in the row is a fact, but the suspicion is only a rumour. The neighbours of the member check it.
+    // Accept the row's incarnation but not its second-hand suspicion, which the member's neighbours verify by a probe.
     this.table.learn(member, { incarnation, status: 'alive' }, 'anti_entropy', from.peer)
     if (member.isNeighbour && member.isThere && member.incarnation === incarnation)
       this.suspicions.prober.start(member)

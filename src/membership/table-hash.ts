@@ -1,16 +1,13 @@
 /**
- * Shows whether two nodes have the same table. One hash covers the whole table, and 64 more show where two tables
- * differ.
+ * Detects whether two nodes have the same membership table. One hash covers the whole table, and 64 bucket hashes locate differences.
  *
- * Each row has a digest of 64 bits over the values on which nodes must agree: the peer, the incarnation, whether the
- * member is there, dead or left, and the version of the record. The version counts only for members that are there,
- * because each node drops the other records at its own time. Suspicion is not included, because it usually ends before
- * the next comparison. The digests of a bucket are added, so the order of events has no influence and an update costs
- * O(1). Some bits of the peer's hash choose the bucket, so a single difference among 1000 members costs 16 rows, not
- * 1000.
+ * Each row has a 64-bit digest of the values on which nodes must agree: the peer, the incarnation, whether the member is live (alive or
+ * suspect), dead or left, and the record version. The version counts only for live members, because nodes drop the other records at
+ * different times. Suspicion is not included, because it usually ends before the next comparison. The digests of a bucket are added, so
+ * the order of events does not matter and an update costs O(1). Some bits of the peer's hash choose the bucket, so a single difference
+ * among 1000 members costs 16 rows, not 1000.
  *
- * Rejected: XOR, under which two equal changes cancel each other, and a tree of hashes, which would have a depth of two
- * at this size.
+ * Rejected: XOR, under which two equal changes cancel each other, and a tree of hashes, which would have a depth of two at this size.
  */
 import type { Member } from './member.ts'
 import { mix } from './peer-hash.ts'
@@ -48,7 +45,7 @@ export class TableHash {
     return high.toString(16).padStart(8, '0') + low.toString(16).padStart(8, '0')
   }
 
-  /** 32 bits of each bucket. */
+  /** The upper 32 bits of each bucket's hash. */
   get buckets(): number[] {
     return Array.from(this.high)
   }
@@ -63,7 +60,7 @@ export function bucketOf(member: Member): number {
   return member.hash % BUCKETS
 }
 
-/** 0 for a member that was never heard from. So a roster that is ahead of another one makes no difference. */
+/** 0 for a member that was never seen, so that hashes still match when one node has a newer roster. */
 function digest(member: Member, salt: number): number {
   const { incarnation } = member
   if (incarnation === 0) return 0

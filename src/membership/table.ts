@@ -1,7 +1,7 @@
 /**
- * All rows: one for each credential of the roster, including this node's own. So the table is as large as the roster,
- * and strangers cannot fill it. Every change of a row goes through `learn`, which updates the values that depend on the
- * rows: the hash, the number of members that are there, the neighbours and the tombstones.
+ * The membership table: one row per credential in the roster, including this node's, so unknown peers cannot fill it. Every row change
+ * goes through `learn`, which updates the derived state: the hash, the count of alive or suspect members, the neighbours and the
+ * tombstones.
  */
 import { bootMs, type NodeId, type PeerId, present } from '../base/index.ts'
 import { Timer } from './agenda.ts'
@@ -19,10 +19,10 @@ export class Table {
   members: readonly Member[] = []
   /** This node's own row. */
   readonly self: Member
-  /** The number of members that are there, this node included. */
+  /** The number of alive or suspect members, including this node. */
   thereCount = 0
   neighbours: readonly Member[] = []
-  /** Members under suspicion, whether this node believes it or not. */
+  /** Members with an open suspicion, whether or not this node has marked them `suspect`. */
   readonly doubted = new Set<Member>()
   private readonly context: Context
   private readonly rows = new Map<PeerId, Member>()
@@ -35,7 +35,7 @@ export class Table {
     this.setRoster(roster)
   }
 
-  /** Finds another member. Counts peers that are not in the roster. */
+  /** Like `find`, but counts a peer that is not in the roster in `ignored.stranger`. */
   other(peer: PeerId): Member | undefined {
     const member = this.rows.get(peer)
     if (member === undefined) this.context.ignored.stranger += 1
@@ -46,7 +46,7 @@ export class Table {
     return this.rows.get(peer)
   }
 
-  /** Believes `fact` if it overrules the known one. @returns whether it did. */
+  /** Applies `fact` if it overrules the member's current state. @returns whether it was applied. */
   learn(member: Member, fact: Fact, cause: ChangeCause, by?: PeerId): boolean {
     if (!overrules(fact, member)) return false
     const from = member.isForgotten ? 'unseen' : member.status
@@ -67,7 +67,7 @@ export class Table {
     return true
   }
 
-  /** Stores the newest record of `member`, which was already checked. */
+  /** Stores the newest record of `member`. The caller has verified the record. */
   keepRecord(member: Member, record: SignedRecord, bytes: number): void {
     member.record = record
     member.recordBytes = bytes
@@ -101,8 +101,8 @@ export class Table {
   }
 
   /**
-   * The number of neighbours of `member` that are there and can witness for or against it. Nobody waits for machines far
-   * away to confirm what has happened nearby, because their timeout is much longer. But if only one is nearby, its links may
+   * The number of alive or suspect neighbours of `member`, which can act as witnesses. For a nearby member, distant machines are not
+   * counted, because their timeouts are much longer. They do count if fewer than two are nearby, because a single witness's own links may
    * be at fault.
    */
   witnessesOf(member: Member): number {
@@ -115,8 +115,8 @@ export class Table {
   }
 
   /**
-   * Updates the neighbours. A member that has left stays one, because it may be unable to dial this node when it is back.
-   * @returns whether they changed.
+   * Recomputes the neighbours. A member that has left stays a neighbour, because it may be unable to dial this node when it returns.
+   * @returns whether the neighbours changed.
    */
   refreshNeighbours(): boolean {
     if (!this.areNeighboursStale) return false
@@ -147,7 +147,7 @@ export class Table {
     return found
   }
 
-  /** Starts or ends the time during which a member that is gone is remembered. */
+  /** Starts the timer after which a dead or departed member is forgotten, or cancels it if the member is back. */
   private updateTombstone(member: Member): void {
     if (member.isThere) {
       if (member.tombstone !== undefined) this.context.agenda.cancel(member.tombstone)
@@ -192,7 +192,7 @@ export class Table {
 
 const isDoubt = (status: MemberStatus): boolean => status === 'suspect' || status === 'alive'
 
-/** Claims of an earlier generation do not hold for the new one. */
+/** Resets the state that belongs to the member's previous generation. */
 function startIncarnation(member: Member): void {
   member.record = undefined
   member.sequence = 0

@@ -1,7 +1,4 @@
-/**
- * Fields that several messages share. An invalid peer id makes the message malformed; it is not reported as wrong input
- * of a user.
- */
+/** Fields that several messages share. An invalid peer id is reported as a malformed message, not as invalid user input. */
 import { z } from 'zod'
 import { CodedError, incarnation, LIMITS, peerId } from '../base/index.ts'
 

@@ -1,6 +1,6 @@
 /**
- * Decides which peers are shut out because they have broken the framing rules too often. One broken frame may come from
- * a defect or a damaged link, and costs only the stream. Several in a row cost the connection.
+ * Temporarily bans peers that violate the framing rules too often. One malformed frame may come from a bug or a faulty link, and only
+ * resets the stream. Several in a row close the connection.
  */
 import type { BootMs, PeerId } from '../base/index.ts'
 import type { NetSettings } from './settings.ts'
@@ -20,7 +20,7 @@ export class AbuseLedger {
     this.settings = settings
   }
 
-  /** Records a violation. Returns true when the peer is barred from this moment on. */
+  /** Records a violation. Returns true if this violation gets the peer banned. */
   record(peer: PeerId, now: BootMs): boolean {
     const account = this.accounts.get(peer) ?? {
       violations: 0,

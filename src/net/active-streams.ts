@@ -1,10 +1,10 @@
 /**
- * Divides the data under way on one connection among the byte streams that carry some now. A heartbeat on a slow line
- * waits behind all of it, so the sum must not grow with the number of streams.
+ * Divides one connection's budget of in-flight data among its active byte streams. On a slow link a heartbeat queues behind all that
+ * data, so the total must not grow with the number of streams.
  */
 import { LIMITS } from '../base/index.ts'
 
-/** A stream without data for this long has no share. */
+/** A stream that is idle for this long no longer counts as active. */
 const ACTIVE_MS = 1000
 
 export class ActiveStreams {

@@ -40,12 +40,12 @@ export function announced(addresses: Multiaddr[]): Multiaddr[] {
   return reachable.length > 0 ? reachable : addresses
 }
 
-/** Whether the address leads to this machine from others, too. */
+/** Whether other machines can use the address to reach this one. */
 const leadsHere = (address: Multiaddr): boolean => !isLoopback(address) && !isLinkLocal(address)
 
 /**
- * Selects from `all` what to announce beside the owner's `further` addresses. Those come first and are all kept, because
- * they may belong to a router, and other nodes read a limited number of addresses.
+ * Selects the addresses to announce from `all`. The configured `further` addresses are all kept, because they may belong to a router, and
+ * come first, because other nodes read only a limited number of addresses.
  */
 export function announcedWith(
   further: readonly string[],
@@ -86,9 +86,9 @@ export function isElsewhere(addresses: readonly string[]): boolean {
 }
 
 /**
- * Removes addresses that no interface has any more, and those of container bridges, which lead every other machine to
- * itself. A node that listens on one address would keep announcing it even after a VPN has assigned another. Loopback
- * addresses are kept, because the whole range works on every machine, whatever the interface lists.
+ * Removes addresses that no interface has any more, and those of container bridges, at which another machine would reach itself.
+ * Otherwise a node that listens on one address would keep announcing it after a VPN has assigned another. Loopback addresses are kept,
+ * because the whole range works on every machine, whatever the interface lists.
  */
 export function stillThere(
   addresses: Multiaddr[],

@@ -19,16 +19,16 @@ interface Candidate {
   /** False when the connection is known to be closing or closed, or has become silent. */
   readonly isOpen: boolean
   readonly ageMs: number
-  /** The new connection has a nearer path than this one. */
+  /** True if the new connection takes a more direct network path than the one in use. */
   readonly isFarther: boolean
 }
 
 /**
  * Whether a new connection replaces the one in use.
  *
- * A peer dials only when it has no working connection, or for a nearer path. So a new dial from the other side means that it has lost the one in use,
- * unless both sides dialled at the same time. A second connection that this side dialled only means that the other
- * side's dial was faster.
+ * A peer dials only when it has no working connection or has found a more direct path. So a new inbound connection means that the peer
+ * has lost the one in use, unless both sides dialled at the same time. A new outbound connection only means that the peer's dial finished
+ * first.
  */
 export function replaces(
   inUse: Candidate,

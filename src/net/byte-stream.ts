@@ -20,10 +20,7 @@ import type { Writer, WriteTurns } from './write-turns.ts'
 const KINDS = { data: 1, credit: 2, end: 3 } as const
 const HEADER_BYTES = 5
 
-/**
- * Node asks for more data only while less than this is unread. It has to be a part of the smallest window in which credit
- * is returned, or both sides would wait for each other.
- */
+/** The readable high-water mark. It must be small enough that credit is returned even with the smallest window, or both sides would deadlock. */
 const UNREAD_BYTES = 16 * KiB
 
 interface Write {
@@ -31,7 +28,7 @@ interface Write {
   readonly done: () => void
 }
 
-/** What the streams of one connection share. `pool` is that of the whole node. */
+/** State shared by the streams of one connection. `pool` is shared by the whole node. */
 export interface StreamShares {
   readonly pool: WindowPool
   readonly turns: WriteTurns
@@ -42,7 +39,7 @@ export interface StreamShares {
 export class ByteStream extends Duplex implements Writer {
   private readonly stream: Stream
   private readonly shares: StreamShares
-  /** The most that the other side may have sent and that was not read here. `pool` has counted it. */
+  /** The receive window: the maximum bytes that the other side may have sent and this side not yet read. Reserved in `pool`. */
   private window: number = LIMITS.streamWindowBytesMin
   /** Bytes that the other side may still send. */
   private allowed = this.window
@@ -56,7 +53,7 @@ export class ByteStream extends Duplex implements Writer {
   private otherHasEnded = false
   private waiting: Write | undefined
 
-  /** @param shares whose pool has given the smallest window for this stream, and gets its window back at the end. */
+  /** @param shares the caller has reserved the minimum window in its `pool`. The stream releases its window when it is destroyed. */
   constructor(stream: Stream, shares: StreamShares) {
     super({ readableHighWaterMark: UNREAD_BYTES, writableHighWaterMark: LIMITS.streamWindowBytesMin })
     this.stream = stream
@@ -69,7 +66,7 @@ export class ByteStream extends Duplex implements Writer {
     if (stream.status !== 'open') this.onClosed()
   }
 
-  /** Node calls this before it takes out what is being read, so the space is known only afterwards. */
+  /** Node calls this before it removes the read data from the buffer, so the free space is known only afterwards. */
   override _read(): void {
     queueMicrotask(() => this.grant())
   }
@@ -97,7 +94,7 @@ export class ByteStream extends Duplex implements Writer {
   }
 
   private onClosed(): void {
-    // After both ends, the rest of what has arrived can still be read.
+    // If both directions have ended, the close is normal and buffered data stays readable.
     if (!(this.otherHasEnded && this.writableFinished)) this.break('the stream was reset')
   }
 
@@ -142,7 +139,7 @@ export class ByteStream extends Duplex implements Writer {
     } else this.break('the other side broke the rules of the stream')
   }
 
-  /** Returns the credit for what was read. It is returned in quarters of the window, so that few frames are needed. */
+  /** Grants credit for the data that was read, at least a quarter of the window at a time, so that few frames are needed. */
   private grant(): void {
     if (this.otherHasEnded || this.destroyed) return
     const held = this.allowed + this.dataLeft + this.readableLength
@@ -154,8 +151,8 @@ export class ByteStream extends Duplex implements Writer {
   }
 
   /**
-   * A stream that has carried a whole window gets up to twice as much, because a long way needs more data under way. It
-   * gets less when others on the connection carry data as well, but credit that was given cannot be taken back.
+   * Up to doubles the window each time a full window has arrived, because a high-latency link needs more data in flight. Shrinks it when
+   * other streams on the connection are active, but never below the credit already granted.
    */
   private resize(held: number): void {
     const { pool, active } = this.shares

@@ -1,6 +1,6 @@
 /**
- * Byte streams between connected nodes. They are opened when they are needed, and have a protocol of their own: one in
- * `PROTOCOLS` would keep nodes of older versions from connecting, because a link has to be answered on each of those.
+ * Byte streams between connected nodes, opened on demand. Their protocol is not in `PROTOCOLS`: a link requires the peer to answer every
+ * protocol in that list, so nodes of older versions could not connect.
  */
 import type { Duplex } from 'node:stream'
 import type { Connection, Stream } from '@libp2p/interface'

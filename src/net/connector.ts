@@ -99,10 +99,7 @@ export class Connector {
     }
   }
 
-  /**
-   * Whether a connection can be expected when something is sent to the peer: it is not a neighbour, and it is not being
-   * dialled in vain.
-   */
+  /** Whether sending to the peer is likely to open a connection on demand: it is not a neighbour, and dials to it are not failing. */
   isOnDemand(peer: PeerId): boolean {
     const target = this.targets.get(peer)
     if (target === undefined || this.isNeighbour(peer)) return false
@@ -141,12 +138,12 @@ export class Connector {
     return true
   }
 
-  /** This machine has other addresses, so peers that could not be reached may be reached now. */
+  /** Resets all back-offs after this machine's addresses changed, because unreachable peers may have become reachable. */
   startOver(): void {
     for (const target of this.targets.values()) this.hurry(target)
   }
 
-  /** The peers that are being dialled in vain. */
+  /** The neighbours and wanted peers that are not connected and whose dials are failing. */
   missing(): PeerId[] {
     return [...this.targets.values()].flatMap(({ peer, failures }) =>
       failures > 0 && this.keeps(peer) && !this.init.hasConnection(peer) ? peer : [],
@@ -200,7 +197,7 @@ export class Connector {
     return this.wanted.size < wantedPeersMax
   }
 
-  /** Ends a long pause, because there is a new address at either end. */
+  /** Resets the back-off, because this node or the peer has a new address. */
   private hurry(target: Target): void {
     if (target.timer === undefined) return
     clearTimeout(target.timer)
@@ -228,16 +225,14 @@ export class Connector {
     return graceMs + backoffMs(random, target.failures, settings.redialMsMin, maxMs)
   }
 
-  /**
-   * Each side has one half of the time span, so that after a broken connection the two do not dial each other at once.
-   */
+  /** Each side picks its delay from its own half of the range, so that the two do not redial each other simultaneously. */
   private quickPauseMs({ peer }: Target): number {
     const { self, random, settings } = this.init
     const halfMs = settings.quickRedialMsMax / 2
     return (isChooser(self, peer) ? 0 : halfMs) + random.float() * halfMs
   }
 
-  /** Dials once. Only `hasConnection` tells the outcome, because a dial that resolves may still be refused. */
+  /** Dials once. Success is judged by `hasConnection`, because the peer may still refuse a dial that has resolved. */
   private async attempt(target: Target): Promise<void> {
     const { peer } = target
     if (this.init.hasConnection(peer) || !this.keeps(peer)) return
@@ -275,9 +270,9 @@ export class Connector {
   }
 
   /**
-   * All neighbours miss a machine at the same time, mostly because it is off or still starting, and each lookup keeps up to
-   * twenty peers busy. A neighbour that runs dials this node itself, and its record brings its addresses. So it is looked
-   * up late, and then each time that the number of failures has doubled.
+   * A neighbour is looked up late, and again each time its failure count doubles. All its neighbours lose it at once, usually because it
+   * is off or still starting, and each lookup involves up to twenty peers. A running neighbour dials this node itself, and its record
+   * contains its addresses.
    */
   private isLookupDue({ peer, given, learned, failures }: Target): boolean {
     const { lookupAfterFailures, neighbourLookupAfterFailures } = this.init.settings

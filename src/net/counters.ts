@@ -1,6 +1,6 @@
 import { PROTOCOLS, type Protocol } from './protocols.ts'
 
-/** Counts of events, which only rise. `telemetry` shows them, and tests check them. */
+/** Monotonic event counters. `telemetry` shows them, and tests check them. */
 const NAMES = [
   /** Connections that the gate refused, in both directions. */
   'connectionsRefused',
@@ -16,11 +16,11 @@ const NAMES = [
   'linksHungUp',
   /** Connections closed because neither side used them any more. */
   'linksIdledOut',
-  /** Connections closed because too many were open that this node does not keep. */
+  /** Connections closed because too many were open to peers that are neither neighbours nor wanted. */
   'linksEvicted',
   /** Requests for a connection on demand that were refused because too many peers were wanted. */
   'demandRefused',
-  /** Changes of the node's own addresses that its peers were told of. */
+  /** Changes of the node's own addresses that were announced to its peers. */
   'addressChanges',
   /** Connections closed after repeated broken frames. */
   'peersBarred',
@@ -48,7 +48,7 @@ const NAMES = [
   'gossipReceived',
   /** Gossip messages of authors that are not admitted, or above the size limit. */
   'gossipRefused',
-  /** Links on which gossip had silently stopped, so that identify was run again to make it open its streams. */
+  /** Times that gossip had silently stopped on a link and identify was rerun to reopen the gossip streams. */
   'gossipHeals',
   /** Connections replaced because running identify again did not help. */
   'gossipHangUps',
@@ -56,7 +56,7 @@ const NAMES = [
 
 export type CounterName = (typeof NAMES)[number]
 
-/** What one protocol has carried since the start. The bytes are those before encryption. */
+/** The traffic of one protocol since the node started. Bytes are counted before encryption. */
 export interface Traffic {
   messagesSent: number
   messagesReceived: number
@@ -68,7 +68,7 @@ const nothing = (): Traffic => ({ messagesSent: 0, messagesReceived: 0, bytesSen
 
 export class Counters {
   readonly values: Record<CounterName, number>
-  /** By protocol. The streams add to it themselves, because a call for each message would cost more. */
+  /** Traffic per protocol. Streams update it directly, to save a method call per message. */
   readonly traffic = Object.fromEntries(PROTOCOLS.map((protocol) => [protocol, nothing()])) as Record<
     Protocol,
     Traffic

@@ -1,6 +1,6 @@
 /**
- * Notices that a VPN has taken over the route to the own local network. Tailscale does this when another machine offers
- * that network and this one accepts such routes. Messages to the next room then take the long way, or get lost.
+ * Detects that a VPN has taken over the route to this machine's LAN. Tailscale does this when another machine advertises that subnet and
+ * this machine accepts routes. LAN traffic then goes through the VPN, or is lost.
  */
 
 import { createSocket } from 'node:dgram'
@@ -20,7 +20,7 @@ export interface Detour {
   readonly ownHost: string
 }
 
-/** `undefined` when messages leave as they should. Sends nothing. */
+/** Returns `undefined` unless a VPN has taken over the LAN route to `host`. Sends no packets. */
 export async function detourTo(
   host: string,
   interfaces: InterfaceTable = networkInterfaces(),
@@ -53,5 +53,5 @@ async function localAddressTowards(host: string): Promise<string | undefined> {
   }
 }
 
-/** Of RFC 863. Any port would do. */
+/** The discard port of RFC 863. Any port would do. */
 const DISCARD_PORT = 9

@@ -16,7 +16,7 @@ import type { NetSettings } from './settings.ts'
 type TransportFactory = ReturnType<typeof tcp>
 type Timeouts = Pick<NetSettings, 'addressDialTimeoutMs' | 'handshakeTimeoutMs'>
 
-/** The method with which the TCP transport opens its socket. It has no option for that. */
+/** The private method with which the TCP transport opens its socket. It is patched because no option customises it. */
 interface Connecting {
   _connect(address: Multiaddr, options: { signal: AbortSignal; route?: Route }): Promise<Socket>
 }
@@ -26,7 +26,7 @@ export class Dialler {
   proxyFault: CodedError | undefined
   private readonly timeouts: Timeouts
   private readonly proxy: Route
-  /** All addresses of the peers that are being dialled, by the one address that libp2p knows. */
+  /** All addresses of each peer being dialled, keyed by the one address that was passed to libp2p. */
   private readonly addresses = new Map<string, readonly Multiaddr[]>()
 
   constructor(timeouts: Timeouts, proxy?: Route) {
@@ -34,10 +34,7 @@ export class Dialler {
     this.proxy = proxy
   }
 
-  /**
-   * @param texts addresses of one peer, each with the peer's id at its end.
-   * @param isFurther makes a connection even if there is one.
-   */
+  /** @param texts addresses of one peer, each ending in its peer id. @param isFurther opens a new connection even if one exists. */
   async dial(
     host: Pick<Libp2p, 'dial'>,
     texts: readonly string[],
@@ -77,8 +74,7 @@ export class Dialler {
                 ...init,
                 ...proxied,
                 signal: AbortSignal.any([signal, timeout.signal]),
-                // The first event from above TCP shows that this address was reached. No further address is tried then,
-                // because the addresses are in order of preference.
+                // The first upgrader event shows that TCP has connected. No further address is tried, because they are in order of preference.
                 onProgress: ({ type }) => {
                   if (isReached || !type.startsWith('upgrader:')) return
                   isReached = true

@@ -47,7 +47,7 @@ function inOnePiece<Connection extends MessageStream>(connection: Connection): C
     socket.uncork()
     return { sentBytes: data.byteLength, canSendMore: socket.writableLength < socket.writableHighWaterMark }
   }
-  // A large corked write is followed by `drain` even if the system took it at once, and libp2p would tell every stream.
+  // A large corked write emits `drain` even if the kernel accepted it at once, and libp2p would forward that to every stream.
   socket.removeAllListeners('drain').on('drain', () => {
     if (connection.writableNeedsDrain) connection.dispatchEvent(new Event('drain'))
   })
@@ -56,7 +56,7 @@ function inOnePiece<Connection extends MessageStream>(connection: Connection): C
 
 const LENGTH_BYTES = 2
 
-/** Until a length has arrived, any length makes the decoder wait. */
+/** While the length prefix is incomplete, returns a dummy length, so that the decoder waits instead of throwing. */
 const readLength = (bytes: Sized & { getUint16(at: number): number }): number =>
   bytes.byteLength < LENGTH_BYTES ? 1 : bytes.getUint16(0)
 
@@ -77,7 +77,7 @@ function withCheapReads<Secured extends { readonly connection: object }>(secured
   return secured
 }
 
-/** For texts of at least this length the package uses `node:crypto`. For shorter ones it needs the bytes of the key. */
+/** The package uses `node:crypto` for messages of at least this length. For shorter ones it needs the raw key bytes. */
 const NATIVE_BYTES_MIN = 1200
 
 type Key = Uint8Array | KeyObject

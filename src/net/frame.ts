@@ -18,7 +18,7 @@ import { joinParts } from './parts.ts'
 const LENGTH_BYTES = 4
 const CREDIT_WORD_BYTES = 4
 
-/** Cost of a message beyond its bytes: the length, and about the memory that a small message takes while it waits. */
+/** Overhead charged per message: its length prefix, plus roughly the memory that a small queued message occupies. */
 const FRAME_COST_BYTES = 128
 
 export const frameCost = (messageBytes: number): number => messageBytes + FRAME_COST_BYTES
@@ -37,7 +37,7 @@ export function encodeFrames(messages: readonly Uint8Array[]): Uint8ArrayList {
 export type FrameViolation = 'zero_length' | 'too_long' | 'no_credit'
 
 interface Parsed {
-  /** Complete messages, in order, each in memory of its own. */
+  /** Complete messages, in order, each in its own buffer. */
   readonly messages: readonly Uint8Array[]
   /** Set when the bytes after `messages` break the rules. Nothing may be pushed after that. */
   readonly violation?: FrameViolation
@@ -143,7 +143,7 @@ export class CreditAccount {
     this.creditBytesMax = creditBytesMax
   }
 
-  /** True once the first word has arrived, which means that the receiver admits this node and reads. */
+  /** True once the first credit word has arrived, which shows that the receiver admits this node and is ready to read. */
   get isOpen(): boolean {
     return this.opened
   }

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 
-/** A TCP port that no program uses at this moment. It is tried on loopback, so that nothing listens on a network for it. */
+/** Finds a TCP port that is currently free. The test socket binds to loopback, so it is never exposed to a network. */
 export async function freePort(): Promise<number> {
   const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
   await once(server, 'listening')

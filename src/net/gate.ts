@@ -10,7 +10,7 @@ import { peerIdOf } from './identity.ts'
 interface GateInit {
   readonly self: PeerId
   readonly mayConnect: (peer: PeerId) => boolean
-  /** A connection was refused. `peer` is the text of its id, which need not be in our format. */
+  /** Called when a connection is refused. `peer` is the libp2p id as text, which need not be a valid `PeerId`. */
   readonly onRefused: (peer: string, direction: 'inbound' | 'outbound') => void
 }
 
@@ -32,7 +32,7 @@ export function connectionGate({ self, mayConnect, onRefused }: GateInit): Conne
     denyOutboundEncryptedConnection: denies('outbound'),
     denyInboundUpgradedConnection: denies('inbound'),
     denyOutboundUpgradedConnection: denies('outbound'),
-    // The peer store also asks for this node's own addresses.
+    // The peer store also passes this node's own addresses through this filter.
     filterMultiaddrForPeer: (remote) => remote.toString() === self || !isStranger(remote),
   }
 }

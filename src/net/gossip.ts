@@ -34,7 +34,7 @@ interface GossipInit {
   readonly hangUp: (link: Link, reason: string) => void
 }
 
-/** A link on which gossip lacks something. */
+/** Repair state of a link on which a gossip stream or the peer's subscription is missing. */
 interface Silence {
   readonly sinceMs: number
   renewals: number
@@ -63,7 +63,7 @@ export class Gossip {
     clearInterval(this.timer)
   }
 
-  /** Resolves when the message was passed to the streams of the peers. Without any peer it resolves too. */
+  /** Resolves once the message has been handed to the peers' streams, even if there are no peers. */
   async publish(message: Uint8Array): Promise<void> {
     const { gossipBytesMax } = this.init.settings
     if (message.byteLength > gossipBytesMax) {
@@ -77,7 +77,7 @@ export class Gossip {
   /** The author's signature was already verified (strict signing), and the relaying peer has passed the gate. */
   private validate(message: Message): TopicValidatorResult {
     const author = authorOf(message)
-    // A roster that is behind may not contain the author yet, so the relaying peer is not blamed.
+    // This node's roster may not contain the author yet, so ignore the message without penalising the relaying peer.
     if (author === undefined || !this.init.isAdmitted(author))
       return this.refused(TopicValidatorResult.Ignore)
     const isTooLong = message.data.byteLength > this.init.settings.gossipBytesMax

@@ -1,4 +1,4 @@
-/** The functions that the node has given for messages, gossip and changes of peers. A failure in one of them stays there. */
+/** The node's handlers for messages, gossip and peer events. A handler's error is logged and does not reach the network code. */
 import { assert, InvariantError, type Logger, type PeerId, present } from '../base/index.ts'
 import type { Counters } from './counters.ts'
 import { reasonOf } from './failure.ts'

@@ -100,8 +100,7 @@ function services({ scopeId, settings }: HostInit) {
       scoreParams: { IPColocationFactorWeight: 0 },
       // The first node of a mesh has no peer to publish to, which is not an error.
       allowPublishToZeroTopicPeers: true,
-      // Own messages go directly to every connected peer. They are rare and small, and need not wait until gossip has
-      // built its mesh.
+      // This node's own messages go directly to every connected peer. They are rare and small, and need not wait for the gossip mesh.
       floodPublish: true,
       // Forwarding only has to reach peers without a connection to the author, so few links suffice (the defaults of D,
       // Dlo and Dhi are 6, 4 and 12).
@@ -110,8 +109,7 @@ function services({ scopeId, settings }: HostInit) {
       Dhi: 4,
       Dout: 1,
       Dscore: 2,
-      // Members find lost messages when they compare their state. Announcing past messages to a quarter of all peers
-      // each second would be a third of the traffic of an idle node.
+      // Anti-entropy recovers lost messages. Announcing past messages to a quarter of all peers each second would make up a third of an idle node's traffic.
       Dlazy: 1,
       gossipFactor: 0,
       doPX: false,

@@ -46,7 +46,7 @@ export class InboundStream {
     this.parser = new FrameParser(init.messageBytesMax)
   }
 
-  /** Tells the sender that it may send. */
+  /** Starts reading, and grants the sender its initial credit. */
   open(): void {
     const { stream, window } = this.init
     stream.addEventListener('message', ({ data }) => {
@@ -59,7 +59,7 @@ export class InboundStream {
     this.grant(this.owed())
   }
 
-  /** Passes messages to the handler, including those that have waited. */
+  /** Starts passing messages to the handler, beginning with the buffered ones. */
   startDelivery(): void {
     this.isDelivering = true
     for (const message of this.waiting.splice(0)) this.accept(message)
@@ -111,7 +111,7 @@ export class InboundStream {
     this.init.onViolation(violation)
   }
 
-  /** Space in the window that the sender does not know of yet. */
+  /** Free bytes in the window that have not yet been granted to the sender as credit. */
   private owed(): number {
     const { window } = this.init
     return Math.max(0, window.bytesMax - window.held - this.parser.credit - this.parser.underWay)

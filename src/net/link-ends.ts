@@ -14,9 +14,9 @@ export function endsOf(connection: Connection): LinkEnds | undefined {
 }
 
 /**
- * libp2p reports only the remote address. The local one tells the interface, and so distinguishes an overlay with
- * private addresses from a LAN. It is read from the underlying socket. If a later version of libp2p stores the socket
- * elsewhere, the path is classified without it.
+ * Reads the local address from the underlying socket, because libp2p reports only the remote one. It identifies the interface, and so
+ * distinguishes an overlay with private addresses from a LAN. If a later libp2p stores the socket elsewhere, the path is classified
+ * without the local address.
  */
 function localAddress(connection: Connection): string | undefined {
   const { maConn } = connection as { maConn?: { socket?: { localAddress?: unknown } } }

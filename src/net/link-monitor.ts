@@ -1,20 +1,20 @@
 /**
- * Closes unused connections, so that a node among hundreds has only a few.
+ * Closes idle connections, so that a node in a mesh of hundreds holds only a few.
  *
- * Both sides can apply the rule without talking about it. A side keeps a connection to a neighbour, to a peer that it
- * wants, and any connection that recently carried a message of our protocols in either direction, which both sides see
- * alike. A node probes its neighbours more often than that, so the other side keeps those connections as well. If one
- * side closes a connection that the other still needs, the other dials again.
+ * Both sides apply the rule without coordination. A node keeps connections to its neighbours and to wanted peers, and any connection that
+ * recently carried a message of our protocols in either direction, which both sides see alike. A node probes its neighbours more often
+ * than the idle timeout, so the other side keeps those connections as well. If one side closes a connection that the other still needs,
+ * the other dials again.
  *
- * The number of connections that this node does not keep itself is also limited. Beyond the limit the one that was
- * unused longest is closed. Rejected: refusing new connections, because idle ones could then block them.
+ * The number of connections to peers that are neither neighbours nor wanted is also limited. Beyond the limit, the least recently used
+ * one is closed. Rejected: refusing new connections, because idle ones could then block them.
  */
 import type { PeerId } from '../base/index.ts'
 import type { Link } from './link.ts'
 import type { LinkTable } from './link-table.ts'
 import type { NetSettings } from './settings.ts'
 
-/** A use is noticed at the next check, so a connection is closed at most a quarter of the time late. */
+/** Checks per idle timeout. An idle connection is therefore closed at most a quarter of the timeout late. */
 const POLLS = 4
 
 interface LinkMonitorInit {
@@ -39,7 +39,7 @@ export class LinkMonitor {
     clearInterval(this.timer)
   }
 
-  /** Called after a new link; closes an unused one if there are too many. */
+  /** Called after a link is added. Closes the longest-idle spare link if there are too many. */
   makeSpace(): void {
     const { links, settings } = this.init
     const spare = this.spare()
@@ -55,7 +55,7 @@ export class LinkMonitor {
     }
   }
 
-  /** Links that this side does not keep, the oldest first. */
+  /** Links to peers that are neither neighbours nor wanted, oldest first. */
   private spare(): Link[] {
     return this.init.links.connected().filter(({ peer }) => !this.init.keeps(peer))
   }

@@ -30,7 +30,7 @@ interface LinkTableInit
 
 /** Describes the last connection to a peer. */
 export interface LastLink {
-  /** How long it was confirmed; 0 if it never was. */
+  /** How long the connection lasted after it was confirmed; 0 if it was never confirmed. */
   readonly livedMs: number
   readonly byPeer: boolean
 }
@@ -270,7 +270,7 @@ export class LinkTable {
     if (this.abuse.record(link.peer, clock.now())) this.hangUp(link, 'peersBarred', 'repeated broken frames')
   }
 
-  /** Ends the link in use. A successor takes its place, although it is not confirmed yet. */
+  /** Ends the link in use. Its successor, if any, takes over even though it is not confirmed yet. */
   private end(entry: Entry, reason: string, byPeer: boolean): void {
     const { peer } = entry.link
     const successor = this.successors.get(peer)
@@ -301,7 +301,7 @@ export class LinkTable {
     this.waiting.set(peer, [...(this.waiting.get(peer) ?? []), { connection, timer }])
   }
 
-  /** Whether `connection` was waiting. */
+  /** Removes `connection` from the waiting list. Returns whether it was listed. */
   private stopAwaiting(peer: PeerId, connection: Connection): boolean {
     const all = this.waiting.get(peer) ?? []
     const found = all.find((waiting) => waiting.connection === connection)
@@ -327,7 +327,7 @@ export class LinkTable {
     return window
   }
 
-  /** A window that holds nothing equals a new one. */
+  /** Deletes the peer's empty receive windows, which hold no state worth keeping. */
   private forgetWindows(peer: PeerId): void {
     for (const protocol of PROTOCOLS) {
       const key = windowKey(peer, protocol)

@@ -30,7 +30,7 @@ export interface LinkDeps {
   readonly deliver: (peer: PeerId, protocol: Protocol, message: Uint8Array) => void | Promise<void>
   readonly onConnected: (link: Link) => void
   readonly onViolation: (link: Link, protocol: Protocol, violation: Violation) => void
-  /** The link does not work; the caller closes it. */
+  /** Called when the link has failed for good. The callback must close the link. */
   readonly onHopeless: (link: Link, why: 'linksUnconfirmed' | 'linksGivenUp', reason: string) => void
 }
 
@@ -38,7 +38,7 @@ export class Link {
   readonly peer: PeerId
   readonly connection: Connection
   readonly turns = new WriteTurns()
-  /** Checks of the monitor since the last message of our protocols in either direction. */
+  /** The number of `LinkMonitor` checks since the last message of our protocols in either direction. */
   idlePolls = 0
   /** The peer is suspected, and no message has arrived since. */
   isSilent = false

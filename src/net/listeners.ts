@@ -1,6 +1,6 @@
 /**
- * The addresses on which the host listens. libp2p reads them once, before it starts, but an overlay network can come up
- * later and get another address. Its transport manager can listen at any time, so the addresses are given to it.
+ * Adds and removes listen addresses at runtime. libp2p reads its configured addresses only once, but an overlay network can come up later
+ * or change its address. So this class uses libp2p's transport manager, which can listen at any time.
  */
 import type { Listener } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -33,7 +33,7 @@ export class Listeners {
     try {
       await this.transports.listen([listenAddress(address, 'listen address')])
     } catch (thrown) {
-      // The manager keeps a listener that could not listen until that listener says that it has closed.
+      // The transport manager keeps a failed listener until that listener emits `close`.
       added()?.dispatchEvent(new Event('close'))
       throw startFailure(thrown)
     }

@@ -23,8 +23,8 @@ export const kadOnDemand =
   (components: KadDHTComponents): KadDHT => {
     const kad = kadDHT(init)(components)
     const { querySelf, routingTableRefresh, queryManager } = kad as unknown as Upkeep
-    // Every query would wait for the first query for the own id. `allowQueryWithZeroPeers` also ends that wait, but
-    // with it a query right after the first connection finds an empty routing table and returns nothing.
+    // Otherwise every query would wait for the initial self-query. `allowQueryWithZeroPeers` also skips that wait, but then a query right
+    // after the first connection finds an empty routing table and returns nothing.
     queryManager.initialQuerySelfHasRun = undefined
     querySelf.start = () => undefined
     routingTableRefresh.afterStart = () => undefined

@@ -2,7 +2,7 @@
 import type { Clock, LogFields, Logger } from '../base/index.ts'
 
 const QUIET_MS = 60_000
-/** Number of subjects remembered. Beyond it all are forgotten, which costs a few repeated lines. */
+/** The maximum number of subjects tracked. At the limit the map is cleared, which costs a few repeated lines. */
 const SUBJECTS_MAX = 1000
 
 export class LogThrottle {

@@ -75,7 +75,7 @@ export class MeshNetwork {
     this.addressWatch = new AddressWatch({
       everyMs: settings.addressCheckMs,
       counters: this.stats,
-      // Connections of a node that does not listen end with its addresses, too.
+      // Watch interface addresses too: a node that does not listen also loses its connections when they change.
       addresses: () => [...this.addresses(), ...reachableAddresses()],
       onChanged: () => {
         void this.running?.host.services.identifyPush.push()
@@ -194,7 +194,7 @@ export class MeshNetwork {
     return this.connector.want(peer, forMs)
   }
 
-  /** Whether the peer is connected, or would be connected to on demand. A neighbour without a connection is being dialled in vain. */
+  /** Whether the peer is connected or can be connected on demand. False for a disconnected neighbour, because dials to it are failing. */
   canReach(peer: PeerId): boolean {
     return this.isConnected(peer) || this.connector.isOnDemand(peer)
   }
@@ -209,7 +209,7 @@ export class MeshNetwork {
     this.links.expel()
   }
 
-  /** Dials the missing neighbours at once, however often that has failed. */
+  /** Resets the back-off and redials the disconnected neighbours. */
   dialAgain(): void {
     this.connector.startOver()
   }
@@ -227,12 +227,12 @@ export class MeshNetwork {
     if (this.connector.isNeighbour(peer)) this.nearerPaths.doubt(this.links.connectedTo(peer))
   }
 
-  /** Why the proxy cannot be used, while peers are missing. */
+  /** The SOCKS5 proxy's error. Reported only while some peers cannot be reached. */
   get proxyFault(): CodedError | undefined {
     return this.dialler.proxyFault && this.missingPeers().length > 0 ? this.dialler.proxyFault : undefined
   }
 
-  /** The peers that this node dials in vain. */
+  /** The disconnected peers that this node has dialled without success. */
   missingPeers(): PeerId[] {
     return this.connector.missing()
   }
@@ -286,7 +286,7 @@ export class MeshNetwork {
     this.handlers.onGossip(handler)
   }
 
-  /** Returns the addresses of `peer` that other peers know, or an empty list. Ends with the signal at the latest. */
+  /** Returns the addresses of `peer` that other peers know, or an empty list. The search stops when `signal` aborts. */
   async findAddresses(peer: PeerId, { signal }: { signal: AbortSignal }): Promise<string[]> {
     return this.running === undefined ? [] : locate(this.running.host, peer, signal)
   }
@@ -319,7 +319,7 @@ export class MeshNetwork {
       logger: this.logger,
       hasConnection: (peer) => this.links.has(peer),
       dial: async (addresses, signal) => {
-        // A peer that listens on loopback announces what may be an address of this node.
+        // Avoid dialling this node itself: a peer's loopback address may equal one of this node's addresses.
         const own = this.addresses().map(withoutPeer)
         const others = addresses.filter((address) => !own.includes(withoutPeer(address)))
         if (this.running !== undefined) await this.dialler.dial(this.running.host, others, signal)
@@ -392,7 +392,7 @@ export class MeshNetwork {
     const ends = endsOf(link.connection)
     if (ends !== undefined) {
       const path = pathOf(ends)
-      // Tailscale without a network interface forwards the connections of other machines to loopback.
+      // Tailscale in userspace mode (no network interface) forwards connections from other machines to loopback.
       const isForwarded = path === 'loopback' && isElsewhere(this.connector.addressesOf(link.peer))
       const facts = { remoteAddress: ends.remote, local: localEndOf(ends) }
       this.facts.set(link, { ...facts, path: isForwarded ? 'overlay' : path })

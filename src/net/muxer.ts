@@ -60,7 +60,7 @@ function withFewUpdates<Muxer extends StreamMuxer>(muxer: Muxer): Muxer {
     const sendUpdate = stream.sendWindowUpdate.bind(stream)
     stream.sendWindowUpdate = () => {
       const used = stream.recvWindow - stream.recvWindowCapacity
-      // An update for an unused window opens the stream.
+      // The first update, sent while the window is unused, opens the stream and must not be suppressed.
       if (used === 0) return sendUpdate()
       if (used < stream.recvWindow / 2) return
       stream.recvWindow = Math.min(2 * stream.recvWindow, stream.maxStreamWindowSize)

@@ -1,9 +1,8 @@
 /**
- * Tells whether this machine shares a network with an address, so that only a fault or a firewall can keep the two
- * apart there.
+ * Checks whether an address is on the same network as this machine, so that only a fault or a firewall can make it unreachable.
  *
- * The numbers alone do not tell: the networks of most households and cafés have the same ones. On a network with
- * hardware addresses, the other machine must therefore have answered the kernel's question for its hardware address.
+ * A matching subnet is not enough, because most home and café networks use the same ranges. So on a network with MAC addresses, the other
+ * machine must also be in the kernel's neighbour (ARP) table.
  */
 
 import { BlockList, isIPv4 } from 'node:net'
@@ -13,10 +12,10 @@ import { isOverlayAddress } from './link-path.ts'
 
 type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>
 
-/** Tunnels connect machines directly and have no hardware addresses. */
+/** The MAC address reported for tunnel interfaces, which connect machines directly and have none. */
 const NO_HARDWARE = '00:00:00:00:00:00'
 
-/** Asked after something was sent to the address. @param neighbours addresses with a known hardware address. */
+/** Call this after sending to `host`, which fills the ARP table. @param neighbours the addresses with a known MAC address. */
 export function isNearby(
   host: string,
   interfaces: Interfaces,

@@ -1,12 +1,12 @@
 /**
- * Moves connections to nearer paths. Two machines of a household may have met over a VPN, or over the internet while the
- * VPN was away. When a nearer address is known, it is dialled while the connection works, and a new connection takes
- * over (`link-table.ts`). Both sides do this, so it is enough when one can reach the other.
+ * Moves connections to more direct ("nearer") network paths. Two machines on one LAN may have connected over a VPN, or over the internet
+ * while the VPN was down. When a nearer address is known, it is dialled while the old connection stays open, and the new connection takes
+ * over (`link-table.ts`). Both sides do this, so it is enough that one can reach the other.
  *
- * Every address is better than a connection that has become silent, which a firewall or a router may have cut. That
- * connection is not closed first, because it works again by itself after a short outage. Its own address is dialled last.
+ * Any address is preferred to a silent connection, which a firewall or a router may have cut. The silent connection is not closed first,
+ * because it recovers by itself after a short outage. Its own address is dialled last.
  *
- * An address that does not answer is tried less and less often. A change of the addresses at either end starts over.
+ * Unanswered dials are retried with exponential back-off, which is reset when the addresses at either end change.
  */
 import { type BootMs, bootMs, type Clock, type Logger, type PeerId, type Random } from '../base/index.ts'
 import { endpointOf } from './addresses.ts'
@@ -14,14 +14,14 @@ import { reasonOf } from './failure.ts'
 import type { Link } from './link.ts'
 import { isLost } from './nearness.ts'
 
-/** A new connection may still be one of several, of which one is chosen. */
+/** Delay before a new connection is first checked, because the choice among duplicate connections may not be final yet. */
 const FIRST_POLL_MS = 5000
-/** Within this time after a suspicion, a busy peer has answered, and a router has reconnected. */
+/** Delay before a silent connection's own address is redialled: long enough for a busy peer to answer or a router to reconnect. */
 const SILENT_MS = 7000
-/** Another path need not wait for that. A machine that has left its Wi-Fi keeps the address for a while. */
+/** Other addresses of a silent peer are dialled sooner. A machine that has left its Wi-Fi keeps the old address for a while. */
 const OTHER_PATHS_MS = 1500
 const PAUSE_MS = { min: 15_000, max: 3_600_000 } as const
-/** For a connection that is dead or silent. An overlay needs some seconds to follow a machine into another network. */
+/** Back-off for a dead or silent connection. An overlay needs a few seconds to find a machine that has changed networks. */
 const URGENT_PAUSE_MS = { min: 500, max: 8000 } as const
 
 interface NearerPathsInit {
@@ -30,13 +30,13 @@ interface NearerPathsInit {
   readonly logger: Logger
   readonly links: () => readonly Link[]
   readonly addressesOf: (peer: PeerId) => readonly string[]
-  /** Byte streams end with their connection, so it is not replaced for a better one. */
+  /** Whether the link has open byte streams. They would end with the connection, so it is not replaced just for a better path. */
   readonly isBusy: (link: Link) => boolean
   /** The address of the peer on this connection. */
   readonly hostOf: (link: Link) => string | undefined
   readonly rankOfLink: (link: Link) => number
   readonly rankOfAddress: (address: string) => number
-  /** Resolves when there is a further connection to the peer. */
+  /** Resolves once an additional connection to the peer is open. */
   readonly dial: (addresses: readonly string[]) => Promise<void>
 }
 
@@ -56,7 +56,7 @@ export class NearerPaths {
     this.init = init
   }
 
-  /** The addresses of this machine have changed. */
+  /** Resets all back-offs. Called when this machine's addresses change. */
   startOver(): void {
     this.tries = new WeakMap()
     for (const link of this.init.links()) this.tries.set(link, { count: 0, nextAt: this.init.clock.now() })

@@ -1,6 +1,6 @@
 /**
- * Ranks addresses and connections from near to far. An address can only be judged by the networks to which this machine
- * is attached: a private address on none of them may be behind a router of the household, or nowhere.
+ * Ranks addresses and connections from near to far. An address can only be judged by the networks to which this machine is attached: a
+ * private address outside them may be behind a local router, or unreachable.
  */
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
@@ -30,8 +30,8 @@ export function nearestFirst(a: { multiaddr: Multiaddr }, b: { multiaddr: Multia
 }
 
 /**
- * An address with a smaller rank than this is worth a try while the connection works. A private address on another
- * network is not, if an overlay connects the two machines: it often belongs to a machine of somebody else there.
+ * Per path in use: only addresses ranked below this value are worth dialling. An overlay is not given up for a private address on another
+ * network, because that address often leads to an unrelated machine.
  */
 const BETTER_THAN: Readonly<Record<LinkPath, number>> = {
   loopback: RANKS.loopback,
@@ -41,7 +41,7 @@ const BETTER_THAN: Readonly<Record<LinkPath, number>> = {
   relayed: RANKS.relayed,
 }
 
-/** Greater than any address when this machine has lost the address of its end, because the connection is then dead. */
+/** Returns `LOST`, which ranks worse than any address, if the connection is dead because its local address no longer exists. */
 export function rankOfConnection(
   connection: Connection,
   interfaces: InterfaceTable = networkInterfaces(),

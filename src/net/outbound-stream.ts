@@ -26,12 +26,12 @@ interface OutboundStreamInit {
   readonly random: Random
   readonly counters: Counters
   readonly traffic: Traffic
-  /** For a protocol with bulk data: a queue of more than one write is sent in these turns. */
+  /** Set for a bulk-data protocol: a backlog larger than one write is sent through this round-robin scheduler. */
   readonly turns: WriteTurns | undefined
   readonly logger: Logger
-  /** The receiver has answered on the current stream, so it admits this node and reads. */
+  /** Called when the receiver first answers on the current stream, which shows that it admits this node and is reading. */
   readonly onReady: () => void
-  /** The receiver broke the rules of credit, and the stream was reset. */
+  /** Called after the receiver sent an invalid credit word and the stream was reset. */
   readonly onViolation: (violation: CreditViolation) => void
   /** The stream could not be opened `reopenAttemptsMax` times in a row. */
   readonly onHopeless: (reason: string) => void
@@ -41,7 +41,7 @@ export class OutboundStream implements Writer {
   private readonly init: OutboundStreamInit
   private readonly queue: Uint8Array[] = []
   private queuedBytes = 0
-  /** The rest of frames that are paid for and partly written. */
+  /** The remainder of partly written frames, whose credit has already been deducted. */
   private unwritten: Uint8ArrayList | undefined
   private stream: Stream | undefined
   private account: CreditAccount
@@ -173,7 +173,7 @@ export class OutboundStream implements Writer {
     else while (!this.isBlocked) this.write(Number.POSITIVE_INFINITY)
   }
 
-  /** @returns as `writePart`. */
+  /** @returns the number of bytes written, or 0 if the connection is full, like `writePart`. */
   private write(bytesMax: number): number {
     const messages = this.unwritten === undefined ? this.takeAffordable() : []
     try {
@@ -211,7 +211,7 @@ export class OutboundStream implements Writer {
     return this.queue.splice(0, count)
   }
 
-  /** The stream has failed, or could not be opened. */
+  /** Reopens the stream with back-off after it failed or could not be opened. */
   private retry(reason: string): void {
     if (this.isClosed) return
     clearTimeout(this.timer)

@@ -10,7 +10,7 @@ export type PeerEvent =
 /** `dialling`: the message was not queued. There is no connection yet, but the peer is being dialled. */
 export type SendResult = 'queued' | 'full' | 'disconnected' | 'dialling'
 
-/** What the addresses tell about the connection to a peer. */
+/** Facts about the connection to a peer, derived from the addresses at its ends. */
 export interface LinkFacts {
   readonly path: LinkPath
   /** IP address of the peer. */

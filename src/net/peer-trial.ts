@@ -1,4 +1,4 @@
-/** Tries the addresses of a peer from which this machine can learn something. */
+/** Probes a peer's addresses to diagnose connection problems. */
 import { networkInterfaces } from 'node:os'
 import { getNetConfig, isLoopback } from '@libp2p/utils'
 import type { PeerId } from '../base/index.ts'
@@ -11,16 +11,16 @@ import type { Route } from './proxy/index.ts'
 import { type AddressTrial, tryAddress } from './try-address.ts'
 
 export interface PeerTrial extends AddressTrial {
-  /** Both machines are in the network of the address. */
+  /** Whether the address is on the same network as this machine. */
   readonly isNear: boolean
   readonly detour?: Detour | undefined
-  /** The hardware address of the machine that has this address here, if the trial has failed. */
+  /** The MAC address that the local neighbour table lists for this address. Set only if the probe failed. */
   readonly mac?: string | undefined
 }
 
 /**
- * Whether long messages arrive at the other end of a connection. `undefined` when the peer announces no such address,
- * because a router stands between the two, or when it does not answer there.
+ * Whether large messages reach the peer at the address of the current connection. `undefined` if the peer does not announce that address
+ * (a router is in between) or does not answer there.
  */
 export async function longMessagesArrive(
   peer: PeerId,
@@ -37,10 +37,10 @@ export async function longMessagesArrive(
 }
 
 /**
- * Tries all addresses of the peer at the same time. A peer at home also announces addresses that lead nowhere from
- * elsewhere, so a failure means little unless `isNear`. Loopback addresses count only for a peer on this machine.
+ * Probes all addresses of the peer in parallel. A peer also announces LAN addresses that other networks cannot reach, so a failure means
+ * little unless `isNear`. Loopback addresses are probed only for a peer on this machine.
  *
- * Never rejects. Malformed addresses, and those that name another peer, are left out.
+ * Never rejects. Malformed addresses, and those that name another peer, are skipped.
  */
 export async function tryPeer(
   peer: PeerId,

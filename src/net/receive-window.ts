@@ -1,8 +1,8 @@
 /**
- * Counts the memory that one peer takes on one protocol, for messages that a handler has or that wait for one.
+ * Tracks the memory held by one peer's messages on one protocol, while they are queued or being handled.
  *
- * The window outlives streams and connections. A peer that resets its stream or connects again gets only the credit
- * that is left, so it can never take more than one window.
+ * The window outlives streams and connections. A peer that resets its stream or reconnects gets only the remaining credit, so it can
+ * never occupy more than one window.
  */
 import { assert } from '../base/index.ts'
 

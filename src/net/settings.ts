@@ -1,7 +1,4 @@
-/**
- * Limits and times of the network, in one record so that tests can lower them. `LIMITS` explains the memory limits; the
- * times are set here.
- */
+/** Network limits and timeouts, in one record so that tests can lower them. `LIMITS` explains the memory limits; timeouts are set here. */
 import { LIMITS } from '../base/index.ts'
 
 export interface NetSettings {
@@ -11,32 +8,26 @@ export interface NetSettings {
   readonly queueBytesMax: number
   readonly queueMessagesMax: number
   readonly gossipBytesMax: number
-  /** Time to reach one address. */
+  /** TCP connect timeout for one address. */
   readonly addressDialTimeoutMs: number
-  /**
-   * Time for the handshake at an address that was reached. A node that starts has one with every neighbour at once, and
-   * each that is given up has to be repeated.
-   */
+  /** Handshake timeout after TCP has connected. A starting node handshakes with all neighbours at once, and must repeat any that time out. */
   readonly handshakeTimeoutMs: number
-  /** Time to dial all addresses of a peer. */
+  /** Overall timeout for dialling all addresses of a peer. */
   readonly dialTimeoutMs: number
   /**
    * A connection is closed if the other side does not confirm it within this time, because it has refused this node or
    * hangs.
    */
   readonly confirmTimeoutMs: number
-  /** Two connections of a pair that opened within this time were dialled by both sides at once. */
+  /** Two connections between the same peers that open within this time count as a simultaneous dial. */
   readonly simultaneousMs: number
   /** The peer with the higher id waits this long before it dials, so that as a rule only the lower one does. */
   readonly dialGraceMs: number
   /** First pause between two attempts to reach a peer. It doubles, with jitter. */
   readonly redialMsMin: number
-  /**
-   * Longest pause between two attempts while few peers are missing. A returning machine that cannot dial this one is found
-   * within this time.
-   */
+  /** Maximum redial delay while few peers are unreachable. A returning machine that cannot dial this one is found within this time. */
   readonly redialMsUsual: number
-  /** The same while many are missing. Between the two, the pause keeps the node at about one dial per second. */
+  /** Maximum redial delay while many peers are unreachable. Below it, the delay scales to keep the node at about one dial per second. */
   readonly redialMsMax: number
   /**
    * Longest pause before the first new dial after the other side or the network has ended a connection. It is short,
@@ -46,21 +37,19 @@ export interface NetSettings {
   readonly quickRedialMsMax: number
   /** How long a peer without a connection is dialled after something was sent to it. */
   readonly demandMs: number
-  /** A connection that neither side keeps is closed when no message of our protocols has passed it for this long. */
+  /** A connection to a peer that is neither a neighbour nor wanted is closed after this long without a message of our protocols. */
   readonly idleCloseMs: number
   /** Largest number of wanted peers, in addition to the neighbours. */
   readonly wantedPeersMax: number
-  /** Largest number of connections that this node does not keep itself. */
+  /** Maximum number of connections to peers that are neither neighbours nor wanted. */
   readonly spareLinksMax: number
   /** Interval at which the node's own addresses are checked. */
   readonly addressCheckMs: number
-  /**
-   * A connection that ended sooner counts as another failed attempt, so that an unstable peer is not dialled in a loop.
-   */
+  /** A connection that lasts less than this counts as a failed attempt, so that an unstable peer is not dialled in a loop. */
   readonly stableMs: number
   /** After this many failed attempts the Kad-DHT is asked for the peer's address. */
   readonly lookupAfterFailures: number
-  /** The same for a neighbour: after about two minutes. */
+  /** Like `lookupAfterFailures`, but for a neighbour. The default is reached after about two minutes. */
   readonly neighbourLookupAfterFailures: number
   readonly lookupTimeoutMs: number
   /** First pause before a stream is reopened after a reset. It doubles, with jitter. */
@@ -71,11 +60,11 @@ export interface NetSettings {
   /** Interval at which gossip's streams are checked. */
   readonly gossipCheckMs: number
   /**
-   * When a connected peer has lacked gossip for this long, identify is run again, and again each time that the time
-   * has doubled. A new connection needs a few round trips for gossip.
+   * Identify is rerun when gossip with a connected peer has been down for this long, and then at each doubling of that time. A new
+   * connection needs a few round trips to start gossip.
    */
   readonly gossipRenewMs: number
-  /** When a connected peer has lacked gossip for this long, its connection is replaced. A busy peer needs many seconds. */
+  /** The connection is replaced when gossip with the peer has been down for this long. A busy peer needs many seconds to answer. */
   readonly gossipHangUpMs: number
   /** A peer is barred after this many broken frames within `abuseWindowMs`. */
   readonly violationsMax: number
@@ -103,7 +92,7 @@ export const DEFAULT_SETTINGS: NetSettings = {
   redialMsMax: 15_000,
   quickRedialMsMax: 100,
   demandMs: 10_000,
-  // Far longer than a neighbour's probes take to come round (20 neighbours, one probe per second).
+  // Far longer than the time between two probes from the same neighbour (20 neighbours, one probe per second).
   idleCloseMs: 120_000,
   wantedPeersMax: LIMITS.wantedPeersMax,
   spareLinksMax: LIMITS.spareLinksMax,

@@ -1,4 +1,4 @@
-/** Turns a failed start of the host into an error for its owner. libp2p reports one text for all listen addresses. */
+/** Converts a failed start of the libp2p host into a user-facing error. libp2p reports one message for all listen addresses. */
 import { CodedError } from '../base/index.ts'
 import { reasonOf } from './failure.ts'
 

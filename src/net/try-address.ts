@@ -1,9 +1,9 @@
 /**
- * Tries whether a node can be reached at an address, and whether long messages arrive there too.
+ * Probes whether a node is reachable at an address, and whether large messages get through too.
  *
- * It speaks the first step of a libp2p connection, multistream-select, and proposes protocols that no node has. Any
- * version of populi answers `na` to each. So this needs no connection between the two nodes and disturbs none: on a
- * path that swallows long packets, one long message would block the connection that carries everything else.
+ * The probe runs multistream-select, the first step of a libp2p connection, and proposes protocols that no node has. Any version of
+ * populi answers `na` to each. So it neither needs nor disturbs a connection between the two nodes: on a path that drops large packets,
+ * one large message would block the connection that carries everything else.
  */
 
 import { connect, type Socket } from 'node:net'
@@ -35,7 +35,7 @@ const HELLO = '/multistream/1.0.0'
 const NO = 'na'
 /** With its line feed, the longest proposal that multistream-select accepts. */
 const PROPOSAL = `/populi/doctor/${'-'.repeat(1008)}`
-/** Together they fill at least two packets of every usual size, however TCP cuts them. */
+/** This many proposals fill at least two packets at any common MTU, however TCP segments them. */
 const PROPOSALS = 4
 
 const FAILURES: Readonly<Record<string, Outcome>> = {
@@ -47,7 +47,7 @@ const FAILURES: Readonly<Record<string, Outcome>> = {
   EPERM: 'no_route',
 }
 
-/** Never rejects. @param address a TCP multiaddr. @param stepMs the time for each step. */
+/** Never rejects. @param address a TCP multiaddr. @param stepMs the timeout of each step. */
 export async function tryAddress(
   address: string,
   stepMs: number = LIMITS.addressTrialMsMax,
@@ -69,7 +69,7 @@ interface Target {
 async function tryRoute(target: Target, stepMs: number): Promise<AddressTrial> {
   const trial = await converse(target, PROPOSALS, stepMs)
   if (trial.outcome !== 'long_lost') return trial
-  // A busy node is silent for a while, too. Only if it still answers short messages, the long ones were lost.
+  // A busy node may also be silent for a while. Report the long messages as lost only if it still answers short ones.
   const { outcome } = await converse(target, 0, stepMs)
   return outcome === 'works' ? trial : { ...trial, outcome }
 }
@@ -115,12 +115,12 @@ async function converse(
   })
 }
 
-/** The answers to the greeting and to each proposal, as far as they have arrived. */
+/** Parses and counts the replies to the multistream-select greeting and proposals. */
 class Answers {
   count = 0
   private rest = ''
 
-  /** @returns false when this is no answer of multistream-select. */
+  /** @returns false if the bytes are not the expected multistream-select reply. */
   take(bytes: Buffer): boolean {
     this.rest += bytes.toString('latin1')
     for (;;) {
@@ -132,7 +132,7 @@ class Answers {
   }
 }
 
-/** A text with its line feed, after its length as a varint of one or two bytes. */
+/** Encodes a multistream-select message: the length as a varint of one or two bytes, the text, and a line feed. */
 function line(text: string): Buffer {
   const length = text.length + 1
   const prefix = length < 128 ? [length] : [(length & 127) | 128, length >> 7]

@@ -1,6 +1,6 @@
 /**
- * Finds out which peers run, without belonging to their mesh. A peer proves its key in the Noise handshake, before its gate
- * refuses the stranger. So this disturbs none of its connections, and another machine at its address does not count.
+ * Finds out which peers are running, from outside their mesh. A peer proves its key in the Noise handshake before its gate refuses the
+ * unknown caller. So its connections are not disturbed, and another machine at its address is not mistaken for it.
  */
 import { randomBytes } from 'node:crypto'
 import type { PeerId, ScopeId } from '../base/index.ts'
@@ -34,7 +34,7 @@ export async function whoAnswers<Peer extends { peer: PeerId; addresses: readonl
     },
   })
   await host.start()
-  // Each dial fails, at the latest at the gate above.
+  // Every dial is expected to fail, because the gate above denies each connection after the handshake.
   await Promise.allSettled(
     peers.map(({ peer, addresses }) => {
       const texts = addresses.flatMap((text) => addressOfPeer(peer, text)?.toString() ?? [])

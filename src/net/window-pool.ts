@@ -4,12 +4,12 @@ import { LIMITS } from '../base/index.ts'
 export class WindowPool {
   private used = 0
 
-  /** Takes the window of a new stream, unless there is no space for it. */
+  /** Reserves the minimum window for a new stream. Returns false if the pool is full. */
   take(): boolean {
     return this.takeUpTo(LIMITS.streamWindowBytesMin, LIMITS.streamBytesMax)
   }
 
-  /** For a larger window. A quarter stays free, so that a few fast streams do not keep others from beginning. */
+  /** Reserves bytes to grow a window. A quarter of the pool stays free, so that a few fast streams cannot block new ones. */
   takeMore(bytes: number): boolean {
     return this.takeUpTo(bytes, (LIMITS.streamBytesMax * 3) / 4)
   }

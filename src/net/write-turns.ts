@@ -1,18 +1,19 @@
 /**
- * Lets the byte streams and the output of tasks on one connection write one part each in turn, and nothing while the
- * connection is full. When it has space again, libp2p tells every stream so. If each of them wrote at once, heartbeats
- * would wait behind megabytes on a slow line. For the same reason parts begin small, and grow only by what the connection has taken at once.
+ * Round-robin scheduler for the bulk writers of one connection: byte streams and task output. Each writes one chunk at a time, and none
+ * writes while the connection is full. libp2p notifies all streams when the connection drains; if all wrote at once, heartbeats would
+ * queue behind megabytes on a slow link. For the same reason chunks start small, and grow only by what the connection accepted without
+ * back-pressure.
  */
 import { LIMITS } from '../base/index.ts'
 
 export interface Writer {
   readonly isBlocked: boolean
-  /** Writes one part, and asks for another turn if there is more. @returns its size, or 0 if the connection is full now. */
+  /** Writes one chunk, and requeues the writer if it has more. @returns the bytes written, or 0 if the connection is full. */
   writePart(bytesMax: number): number
 }
 
 export class WriteTurns {
-  /** In the order of their turns. */
+  /** Writers with pending data, in round-robin order. */
   private readonly waiting = new Set<Writer>()
   private isDue = false
   private partBytes: number = LIMITS.peerWriteBytesMax
@@ -22,11 +23,11 @@ export class WriteTurns {
     this.goOn()
   }
 
-  /** A writer may not be blocked any more. */
+  /** Schedules a round of writes. Call it whenever a writer may have become unblocked. */
   goOn(): void {
     if (this.isDue) return
     this.isDue = true
-    // The streams that take no turns write in the first microtask, and so before these.
+    // Wait two microtasks, so that streams outside this scheduler, which write in the first one, go first.
     queueMicrotask(() => queueMicrotask(() => this.run()))
   }
 
@@ -36,7 +37,7 @@ export class WriteTurns {
 
   private run(): void {
     this.isDue = false
-    // A writer that asks again during the loop is added at the end, and has its next turn there.
+    // A writer that requeues itself is appended to the set, so this same loop reaches it again.
     for (const writer of this.waiting) {
       if (writer.isBlocked) continue
       this.waiting.delete(writer)

@@ -68,7 +68,7 @@ export async function compose(
   const ofOptions = taskOptions.flatMap((option) => requiredFeature(option) ?? [])
   const protocolFeatures = [...new Set([...Object.keys(PROTOCOL_FEATURES), ...ofOptions])]
   const node = await createMeshNode(opened, { network, execution, delegation, facadeUrls, protocolFeatures })
-  // Whatever the settings say, a submitter runs nothing for the others.
+  // A node with the submitter role never runs other nodes' tasks, whatever its settings say.
   if (node.rights.role === 'submitter') opened.switches.useRemote({ lends: false })
   lifecycle.onStop(() => (node.orders.isOut(identity.peerId) ? markAsLeft(dataDir) : undefined))
   if (node.orders.isOut(identity.peerId)) {
@@ -218,7 +218,7 @@ function ownRecord(
     addresses: network.addresses().slice(0, LIMITS.addressesMax),
     ...(unused.length > 0 && { unused_addresses: unused }),
     facade_urls: facadeUrls().slice(0, LIMITS.addressesMax),
-    // Released versions know only this field, and send no task where it is false.
+    // Released versions read only this field, and send no tasks to a node on which it is false.
     remote_execute: config.remote.lends && !config.runsNoCommands,
     ...(config.runsNoCommands && { no_commands: { lends: config.remote.lends } }),
     ...(!config.remote.remoteExecute && { remote_off: true }),
@@ -227,7 +227,7 @@ function ownRecord(
     provider: config.provider,
     functions: execution.functions.names,
     running_tasks: runningTasks,
-    // Leaders with version 0.1 know no roles.
+    // Non-admins advertise `never`, because a version 0.1 leader does not check roles.
     voter_policy: isAdmin ? config.voterPolicy : 'never',
     ...(config.isVoterPolicySet && { voter_policy_set: true }),
     witness: isAdmin && config.witness,
@@ -270,7 +270,7 @@ function createShownInvite(opened: OpenedNode, node: MeshNode, urls: () => reado
   })
 }
 
-/** Connects the sleep locks with the parts of the node that have work. */
+/** Creates a `KeepAwake` that follows this node's running and submitted tasks. */
 export function createKeepAwake(
   {
     config,
@@ -304,7 +304,7 @@ export function createKeepAwake(
 const sleepWarning = (node: string): string =>
   `populi: ${node} may suspend during this task, because polkit refuses its sleep lock; \`populi doctor\` on ${node} prints the command that allows it`
 
-/** An array is `queued` until its last member has ended, but needs this node only until it has made that member. */
+/** An array stays `queued` until its last array member ends, but needs this node only until all array members have been created. */
 function hasYetToStart(record: TaskRecord): boolean {
   const { state, array } = record
   return array !== undefined && isArrayAtWork(record)

@@ -1,7 +1,4 @@
-/**
- * The parts that execute commands on a real machine: the guardian, and around it the GPUs' part of the proof that nothing is
- * left.
- */
+/** Builds the components that execute commands on a real machine: the guardian, wrapped by the check that a finished task has released its GPUs. */
 
 import { join } from 'node:path'
 import { GPU_KINDS, toCodedError } from '../base/index.ts'
@@ -26,7 +23,7 @@ import type { MachineMeter } from './worker/reservations.ts'
 import type { ContainerImages } from './worker/worker-context.ts'
 import { PROOF_MS } from './worker/worker-context.ts'
 
-/** Enough to start the probe process and wake a GPU. After it, an offer is decided from the last answer of the driver. */
+/** Long enough to start the probe process and wake a GPU. On timeout, a task offer is decided from the driver's last answer. */
 const DRIVER_TIMEOUT_MS = 2000
 
 export interface ExecutionParts {

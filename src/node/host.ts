@@ -28,18 +28,18 @@ export interface Host extends OpenedNode, ExecutionParts {
   readonly switchControl: SwitchControl
   /** Makes control calls under a name that the audit log records. */
   readonly control: Omit<Control, 'add'>
-  /** The node's own work, which the audit log leaves out. */
+  /** Direct calls for the node's own work, which bypass the audit log. */
   readonly core: Pick<
     LocalControl,
     'status' | 'nodes' | 'tasks' | 'run' | 'existing' | 'accepted' | 'submitHere'
   >
   readonly features: readonly NodeFeature[]
   readonly taskOptions: readonly TaskOption[]
-  /** The addresses on which the façade really listens, and all that the node announces for it. */
+  /** All URLs that the node announces for the façade. With `listening`, only those on which it actually listens. */
   readonly facadeUrls: (which?: 'listening') => readonly string[]
   /** Loads the configuration again, as at the start. */
   readonly readConfig: () => WholeConfig
-  /** Steps run in reverse order. One that `create` adds runs after the core has stopped, and one that a hook adds runs before. */
+  /** Registers a shutdown step. Steps run in reverse order: those added by a hook before the core stops, those added in `create` after. */
   readonly onStop: (step: () => void | Promise<void>) => void
   /** The service of another feature; `undefined` while `create` runs, and in a node without that feature. */
   readonly use: <Service>(feature: NodeFeature<Calls, Service>) => Service | undefined
@@ -48,7 +48,7 @@ export interface Host extends OpenedNode, ExecutionParts {
 /** The result of a feature's `create`. */
 export type Parts<Of extends Calls = Record<never, never>, Service = unknown> = Hooks & {
   readonly handlers: Handlers<Of>
-  /** For other features. */
+  /** The API that other features get through `Host.use`. */
   readonly service?: Service | undefined
 }
 
@@ -57,7 +57,7 @@ export interface NodeFeature<Of extends Calls = Calls, Service = unknown>
     TaskOptionsOwner {
   readonly name: string
   readonly calls: Of
-  /** The command line needs the rest of a feature, and must start without this code. `create` starts nothing. */
+  /** Loads the node-side code lazily, so that the CLI can import the feature without it. `create` must start nothing. */
   load(): Promise<{ create(host: Host): Parts<NoInfer<Of>, Service> | Promise<Parts<NoInfer<Of>, Service>> }>
 }
 

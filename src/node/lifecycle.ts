@@ -14,7 +14,7 @@ export class Lifecycle {
       this.settle = (failure) => (failure === undefined ? resolve() : reject(failure))
     })
     this.stopped.catch(() => undefined)
-    // The timeout covers TERM, grace, KILL and the proof that nothing is left, and a commit or two that return leases.
+    // The timeout covers SIGTERM, the grace period, SIGKILL, the check that no process is left, and a commit or two to release leases.
     this.stopTimeout = () => new Promise((resolve) => setTimeout(resolve, config.stopGraceMs + 3000).unref())
   }
 

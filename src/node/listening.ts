@@ -1,10 +1,9 @@
 /**
- * Keeps the node's listeners on the addresses to which its owner has agreed. An owner agrees to interfaces or to one
- * address, and both may be missing when the node starts: an overlay network comes up later, or gets another address
- * (ADR 0052).
+ * Keeps the node listening on the interfaces, or the single address, that its owner has allowed. These may be missing at startup: an
+ * overlay network can come up later or change its address (ADR 0052).
  *
- * An address that is gone keeps its listener for a while, because a network that reconnects usually gets the same
- * address again, and the connections on it then survive. It is not announced meanwhile (`stillThere`).
+ * When an address disappears, its listener stays open for a while, because a network that reconnects usually gets the same address back
+ * and its connections then survive. The address is not announced meanwhile (`stillThere`).
  */
 
 import { CodedError, type Logger, toCodedError } from '../base/index.ts'
@@ -13,14 +12,14 @@ import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
 import type { NodeConfig } from './config/index.ts'
 import type { Scheduler, StopTimer } from './transport/ports.ts'
 
-/** Something that can listen on several addresses of this machine. */
+/** A server that can listen on several addresses of this machine. */
 export interface Door {
   /** @throws CodedError `net.address_absent` */
   open(host: string): Promise<void>
   close(host: string): void | Promise<void>
-  /** It stays open on loopback while the switch `mesh` is off. */
+  /** The listener stays open on loopback while the `mesh` switch is off. */
   readonly isForThisMachineToo?: boolean
-  /** It is the port for other nodes. */
+  /** This listener accepts connections from other nodes. */
   readonly isForPeers?: boolean
 }
 
@@ -38,9 +37,9 @@ interface ListeningInit {
   readonly interfaces?: () => readonly OwnInterface[]
 }
 
-/** The node opens and closes listeners this long after its addresses have changed, at the latest. */
+/** The longest delay between an address change and the opening or closing of listeners. */
 const POLL_MS = 2000
-/** Longer than a router or a tunnel needs to reconnect. */
+/** How long a listener outlives its address: longer than a router or a tunnel needs to reconnect. */
 const KEPT_MS = 30_000
 
 export class Listening {
@@ -51,9 +50,9 @@ export class Listening {
     readonly host: string
     readonly always: readonly string[]
   }[] = []
-  /** The addresses of the agreed interfaces, with the number of polls for which each has been missing. */
+  /** The addresses of the allowed interfaces, each with the number of polls for which it has been missing. */
   private readonly missedPolls = new Map<string, number>()
-  /** Why the node does not listen on an address that is there. */
+  /** For each existing address on which listening failed, the error. */
   private readonly failures = new Map<string, CodedError>()
   private readonly watchers: ((hosts: readonly string[]) => void)[] = []
   private stopPolling: StopTimer = () => undefined
@@ -64,10 +63,10 @@ export class Listening {
   }
 
   /**
-   * Opens the door wherever it should be open now, and from then on.
-   * @param host where it is when the owner has not agreed to interfaces.
-   * @param always an address that needs no agreement.
-   * @throws CodedError when it cannot be opened for another reason than a missing address.
+   * Opens the listener on all allowed addresses, and follows their changes.
+   * @param host the address to use when the owner has allowed no interfaces.
+   * @param always addresses that need no permission.
+   * @throws CodedError when listening fails for a reason other than a missing address.
    */
   async add(door: Door, { host, always = [] }: { host: string; always?: readonly string[] }): Promise<void> {
     const added = { door, open: new Set<string>(), host, always }
@@ -97,7 +96,7 @@ export class Listening {
     await this.polling
   }
 
-  /** Where the node should listen and does not, and the switches that keep others out. */
+  /** Warnings about addresses on which the node fails to listen, and about switches that block other machines. */
   warnings(): readonly CodedError[] {
     const { peerOn, peerHost, facadeHost } = this.init.config
     const own = this.interfaces()
@@ -129,7 +128,7 @@ export class Listening {
       else this.missedPolls.set(address, polls + 1)
     }
     const all = this.interfaces()
-    // An address that is there has no time of grace when its owner takes the agreement back.
+    // The grace period is only for missing addresses: an existing one is dropped as soon as the owner disallows it.
     for (const address of all.flatMap(({ addresses }) => addresses)) this.missedPolls.delete(address)
     for (const { name, addresses } of all)
       for (const address of addresses)

@@ -9,7 +9,7 @@ import { GOODBYE_MS } from './mesh/expulsion-effects.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 
-/** `Listening` opens its listeners when it has started. */
+/** The network starts without listeners; they are opened later (see `listening.ts`). */
 export function createNetwork({
   config,
   clock,
@@ -32,10 +32,7 @@ export function createNetwork({
   })
 }
 
-/**
- * Tells the network every peer of the roster with the addresses at which it may listen.
- * @returns the search for those addresses, and a function that tells them again.
- */
+/** Keeps the network updated with the roster's peers and their candidate addresses. @returns the address search, and a function that forces an update. */
 export function keepConnected(
   network: MeshNetwork,
   { addresses }: MeshNode,
@@ -54,7 +51,7 @@ export function keepConnected(
   return { search, tell }
 }
 
-/** Ends or resumes all connections after the switch `mesh` was turned, or an absence has begun or ended. */
+/** Closes or resumes all connections after the `mesh` switch is toggled, or an absence begins or ends. */
 export async function followMeshSwitch(network: MeshNetwork, listening: Listening): Promise<void> {
   network.enforceGate()
   await listening.pollNow()

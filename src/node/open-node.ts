@@ -44,7 +44,7 @@ export interface OpenedNode {
   readonly fatal: (error: CodedError) => void
 }
 
-/** @param givenLogger instead of the node's own. @throws CodedError `store.absent`, `store.in_use`, `store.corrupt`, … */
+/** @param givenLogger replaces the default logger. @throws CodedError `store.absent`, `store.in_use`, `store.corrupt`, … */
 export async function openNode(
   dataDir: string,
   config: WholeConfig,

@@ -39,7 +39,7 @@ interface RunningNode {
   readonly control: Pick<Control, 'as'>
   /** The status at the moment when everything was running. */
   readonly ready: StatusView
-  /** Resolves after `stop`; rejects with the `CodedError` that made the node stop by itself. */
+  /** Resolves after `stop`; rejects with the `CodedError` if the node stopped on a fatal error. */
   readonly stopped: Promise<void>
   stop(): Promise<void>
 }
@@ -71,7 +71,7 @@ export async function startNode(options: {
   const lifecycle = new Lifecycle(config)
   try {
     const opened = await openNode(dataDir, config, features, lifecycle, program?.logger)
-    // The control group of a program that embeds the node belongs to that program.
+    // An embedded node does not claim the cgroup, which belongs to the host program.
     const delegation = program === undefined ? await claimDelegation(opened.logger) : NO_DELEGATION
     const composed = await compose(opened, { features, readConfig, lifecycle, delegation })
     for (const [name, handler] of Object.entries(program?.functions ?? {}))
@@ -128,7 +128,7 @@ async function bringUp(
   lifecycle.onStop(() => server.stop())
   lifecycle.onStop(() => recordGeneration(composed, 'node:stopping'))
   lifecycle.onStop(() => stores.stopWaiting())
-  // No peer is connected yet, so none is asked.
+  // A deadline of 0, because no peer is connected yet.
   return { control, node, functions, config, registry, ready: await core.status(0) }
 }
 
@@ -137,7 +137,7 @@ async function startGuardian(
   lifecycle: Lifecycle,
 ): Promise<readonly Leftover[]> {
   lifecycle.onStop(() => loginPath?.stop())
-  // On other machines, the profile runs only when their owner runs a command there.
+  // Only a lending machine runs the login profile at startup. Others run it when their owner runs a command locally.
   if (config.remote.lends) void loginPath?.refresh()
   const ended = await guardian.start()
   lifecycle.onStop(() => guardian.stop().then(() => containers.stop()))

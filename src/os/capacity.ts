@@ -19,7 +19,7 @@ export const usableMemoryBytes = (): number => Math.min(totalmem(), limits().mem
 /** The memory that a new program can get. */
 export const availableMemoryBytes = (): number => Math.min(machineAvailableBytes(), limits().availableBytes())
 
-/** The CPU time that was used of a quota, and that it has allowed. `undefined` without a quota: then the times of the machine count. */
+/** The CPU time used and allowed under the cgroup quota. `undefined` without a quota, where the machine's CPU times apply. */
 export function quotaTimes(): { readonly busyMs: number; readonly totalMs: number } | undefined {
   const { cores } = limits()
   const busyMs = cores > availableParallelism() + 1 ? undefined : limits().usedCpuMs()

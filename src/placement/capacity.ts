@@ -1,6 +1,6 @@
 /**
- * Compares the cores and memory of a machine with what a task reserves. The worker has the last word, because this node
- * learns late what other submitters have reserved.
+ * Compares a machine's cores and memory with a task's reservation. The worker makes the final decision, because this node's view of other
+ * submitters' reservations lags.
  */
 
 import {
@@ -26,7 +26,7 @@ export const idleCores = ({ total, otherUse, reserved, overbooked, plainTasks }:
 const isHeldFor = ({ id }: PlacementTask, { capacity }: Candidate): boolean =>
   capacity?.heldFor?.includes(id) === true
 
-/** Whether the node has as many tasks of this kind as it accepts. */
+/** Whether the node has reached its task limit. Tasks with and without reserved cores have separate limits. */
 export function isFull({ resources }: PlacementTask, { capacity, runningTasks }: Candidate): boolean {
   if (capacity?.isCounted !== true) return runningTasks >= LIMITS.workerTasksMax
   return resources.cores === undefined
@@ -38,7 +38,7 @@ export function capacityObjection(task: PlacementTask, candidate: Candidate): Re
   const need = reservationOf(task.resources)
   if (need === undefined) return undefined
   const { capacity } = candidate
-  // The core of a filler is only counted, which this node can do for an older worker.
+  // A filler's core only needs to be counted, and this node can do the counting for an older worker.
   const mayBeUncounted = task.isFiller === true && need.memoryMib === 0
   if (capacity === undefined || !(capacity.isCounted || mayBeUncounted)) return 'reservations_missing'
   const missing = lackOf(need, capacity.total)
@@ -49,13 +49,13 @@ export function capacityObjection(task: PlacementTask, candidate: Candidate): Re
   return lack === undefined ? capacity.shortage : `${lack}_taken`
 }
 
-/** An older worker would start all members at once, and other submitters should not queue behind a row of them. */
+/** No overbooking on an older worker, which would start all array members at once, or where other submitters would queue behind them. */
 function shareOf({ overbooking = 1 }: PlacementTask, need: Amount, capacity: Capacity): Amount {
   if (overbooking === 1 || !capacity.isCounted || capacity.isContested) return need
   return { cores: need.cores / overbooking, memoryMib: need.memoryMib / overbooking }
 }
 
-/** The capacity as it will be when the machine also has the task, or this many like it. */
+/** The machine's capacity after adding the task `times` times. */
 export function withReservation(capacity: Capacity, task: PlacementTask, times = 1): Capacity {
   const need = reservationOf(task.resources)
   const count = task.resources.cores === undefined ? 'plainTasks' : 'reservingTasks'

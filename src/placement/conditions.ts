@@ -9,7 +9,7 @@ import { type Device, fitDevices, kindOf, ofAcceptedKinds } from './devices.ts'
 import { labelsMissing } from './labels.ts'
 import type { Candidate, PlacementTask } from './plan.ts'
 
-/** @param against as `objections` finds it. */
+/** @param against the result of `findObjections`. */
 export function conditionsOf(
   task: PlacementTask,
   candidate: Candidate,
@@ -116,7 +116,7 @@ const HOLDING: ReadonlySet<Reason> = new Set<Reason>([
   'gpu_unreadable',
 ])
 
-/** Frees devices one by one, the easiest first, until there are enough of them. */
+/** Describes which GPUs must be freed for the task to fit, the easiest first. */
 function freeing({ resources }: PlacementTask, gpus: readonly Device[]): readonly string[] {
   const conditions: string[] = []
   let devices = ofAcceptedKinds(resources, gpus).filter(
@@ -159,14 +159,14 @@ function freeingOf(device: Device, vram: number): string {
     : `${name} must be freed${holder}`
 }
 
-/** `pid 4242 `blender``, or the task. */
+/** Names the holder of a GPU: a task, or a process with its pid and program name. */
 function holderText({ state }: Device, heldBy: string): string {
   if (state === 'leased' || state === 'shared') return `task ${heldBy.replaceAll(' ', ', ')}`
   const [, pid, program] = /^(\d+) (.+)$/.exec(heldBy) ?? []
   return pid === undefined ? heldBy : `pid ${pid} \`${program}\``
 }
 
-/** The beginning of its uuid, which is enough to recognise it: `GPU-1f2e3d4c`. */
+/** A uuid prefix that is long enough to recognise the GPU: `GPU-1f2e3d4c`. */
 const nameOf = ({ uuid }: Device): string => uuid.slice(0, 'GPU-1f2e3d4c'.length)
 
 const gib = (mib: number): string => `${Number((mib / 1024).toFixed(1))} GiB`

@@ -62,7 +62,7 @@ export function deviceObjections(resources: Resources, gpus: readonly Device[]):
   return nearest ?? ['gpu_kind_missing']
 }
 
-/** A kind that the task can wait for is nearer than one that will never do. */
+/** Ranks a GPU kind by its objections: none (0), only transient ones (1), or a permanent one (2). */
 const distanceOf = (reasons: readonly Reason[]): number =>
   reasons.length === 0 ? 0 : reasons.every(canPass) ? 1 : 2
 
@@ -119,7 +119,7 @@ function linkedSets(gpus: readonly Device[], resources: Resources): readonly (re
   return [...groups.values()]
 }
 
-/** An APU is several times slower than a card. NVIDIA's devices with the machine's memory are made for this work. */
+/** An AMD APU is several times slower than a discrete GPU. NVIDIA's unified-memory devices are built for compute and do not count. */
 export const isApu = (device: Device): boolean => device.isSystemMemory === true && kindOf(device) === 'amd'
 
 /** Prefers shared GPUs, then cards to APUs, then small ones. GPUs on probation come last. */

@@ -17,14 +17,14 @@ export function objections(
 ): readonly Reason[] {
   const found: Reason[] = []
   if (task.on !== undefined && candidate.nodeId !== task.on) found.push('not_requested_node')
-  // Nothing else about such a node is worth changing.
+  // Further objections are irrelevant for a node that cannot run commands.
   if (candidate.runsNoCommands) return [...found, 'worker_runs_no_commands']
   if (task.group !== undefined) objectToMember(found, task.group.on, candidate)
   if (policy.exclude.has(candidate.peer)) found.push('worker_tried_before')
   if (candidate.barredBy !== undefined) found.push(candidate.barredBy)
   const isNamed = (task.on ?? task.group?.on) !== undefined
   if (candidate.nodeId === task.typedOn && !isNamed) found.push('typed_there')
-  // A keeper runs the tasks of others on the same terms as any machine.
+  // A keeper gets no local exemptions for tasks that it places on behalf of other machines.
   const isAtHome = candidate.self && policy.author === undefined && task.typedOn === undefined
   if (candidate.onlyByName !== undefined && !isNamed && !isAtHome) found.push(candidate.onlyByName)
   if (candidate.isSubmitter) found.push('worker_is_submitter')

@@ -1,10 +1,10 @@
-/** The machines that the members of an array fill, and those at which a waiting task stands in line. */
+/** Finds the machines that array members can fill, and the workers at which a waiting task queues. */
 
 import { isShortage, type NodeId, type PeerId, type Reason, reservationOf } from '../base/index.ts'
 import { objections } from './eligibility.ts'
 import type { Candidate, Choice, PlacementPolicy, PlacementTask } from './plan.ts'
 
-/** A machine that has just woken up or lost a connection suspects the others for a moment. */
+/** Short-lived objections. Suspicion is one: a machine that has just woken or lost a connection briefly suspects its peers. */
 const BRIEF: ReadonlySet<Reason> = new Set<Reason>([
   'cores_taken',
   'memory_taken',
@@ -16,7 +16,7 @@ const BRIEF: ReadonlySet<Reason> = new Set<Reason>([
 
 const isOnlyBusy = (against: readonly Reason[]): boolean => against.every((reason) => BRIEF.has(reason))
 
-/** Work that reserves cores or memory gets the machine where it was submitted only if that lends itself, or if no other is there for it. */
+/** A task that reserves cores or memory runs on its submitter only if the submitter accepts remote work or no other node could run it. */
 export function sparingHome(
   task: PlacementTask,
   candidates: readonly Candidate[],
@@ -44,8 +44,8 @@ export function coresFor(
 }
 
 /**
- * The workers at which a waiting task stands in line: all that lack nothing but free cores or memory. A filler need not where
- * only tasks of this node are in its way, because it is the smallest of them, and this node sees them end.
+ * The workers at which a waiting task queues: those that lack only free cores or memory. A filler does not queue where only this node's
+ * tasks block it, because it is the smallest of them and this node sees them end.
  */
 export function linesFor(
   task: PlacementTask,
@@ -62,7 +62,7 @@ export function linesFor(
   })
 }
 
-/** The node that comes nearest for a task that has no place, if it lacks nothing but free cores or memory. */
+/** For an unplaced task, the node closest to eligible, provided that it lacks only free cores or memory. */
 export const lacksOnlyFree = (choice: Choice): NodeId | undefined =>
   choice.surface === 'none' && choice.nearest?.reasons.every(isShortage) === true
     ? choice.nearest.nodeId

@@ -1,4 +1,4 @@
-/** Settles the kind of GPU for a new task. It is settled once, so that all attempts and members of the task agree. */
+/** Resolves the GPU kind of a new task once, so that all its attempts, array members and ranks use the same kind. */
 import { GPU_KINDS, type GpuKind, needsNvidia } from '../base/index.ts'
 import { chooseGroup } from './group-choice.ts'
 import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'

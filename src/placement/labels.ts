@@ -1,4 +1,4 @@
-/** The wanted labels that a node does not have. As for the names of nodes, case and the kind of space between words are ignored. */
+/** The wanted labels that a node lacks. As with node names, differences in case and whitespace are ignored. */
 export function labelsMissing(carried: readonly string[], wanted: readonly string[] = []): readonly string[] {
   const lacking = wanted.filter((label) => !carried.includes(label))
   if (lacking.length === 0) return lacking

@@ -11,13 +11,13 @@ export interface ModelCandidate {
     Candidate,
     'nodeId' | 'self' | 'status' | 'connected' | 'sleep' | 'barredBy' | 'surface' | 'rttMs' | 'lending'
   >
-  /** The place of the model in the list of an alias; 0 without an alias. */
+  /** The model's position in the alias's list; 0 without an alias. */
   readonly preference: number
-  /** The server may have another model under the name than the one that usually answers (`model-variants.ts`). */
+  /** The server's model may differ from the reference model of the same name (`model-variants.ts`). */
   readonly isOtherVariant: boolean
   /** The request names this machine. */
   readonly isNamed: boolean
-  /** Why its own machine does not let the model answer now. */
+  /** Why the server's machine currently blocks requests to this model. */
   readonly objection: Reason | undefined
   /** The server would disturb the owner of its machine. */
   readonly isLastResort: boolean
@@ -40,7 +40,7 @@ type Switches = Pick<PlacementPolicy, 'remoteExecuteEnabled' | 'leaseGatingEnabl
 
 const OPEN_REQUEST_MS = 2000
 const NEW_CONVERSATION_MS = 3000
-/** Longer than any loading time counts, so that requests return to a GPU although a CPU has the model loaded. */
+/** Greater than `LOAD_MS_MAX`, so that a GPU server wins even if a CPU server already has the model loaded. */
 const WITHOUT_GPU_MS = 60_000
 const LOAD_MS_MAX = 30_000
 

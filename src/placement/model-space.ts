@@ -1,4 +1,4 @@
-/** Decides which models must leave their GPU or the memory. A model stays unless other work can start when it has left. */
+/** Decides which models to unload from a GPU or from memory. A model is unloaded only if that lets other work start. */
 import type { PeerId } from '../base/index.ts'
 import { type Device, fitDevices } from './devices.ts'
 import { choose } from './place.ts'
@@ -9,7 +9,7 @@ const isServing = ({ reason }: Device): boolean => reason === 'gpu_serving'
 
 export const hasModelOnGpu = ({ machine }: Candidate): boolean => machine?.gpus.some(isServing) === true
 
-/** @param waiting tasks that have found no place, in the order of their turns. @returns uuids of GPUs, by node. */
+/** @param waiting unplaced tasks, in scheduling order. @returns uuids of GPUs, by node. */
 export function gpusToClear(
   waiting: readonly Pick<Waiting, 'task' | 'exclude'>[],
   candidates: readonly Candidate[],
@@ -40,7 +40,7 @@ function withoutModels(node: Candidate): Candidate {
   return { ...node, machine: node.machine && { ...node.machine, gpus: node.machine.gpus.map(cleared) } }
 }
 
-/** A model server without a GPU of the mesh. `mib` is infinite if its size is unknown. */
+/** A model server that holds no GPU managed by the mesh. `mib` is infinite if its size is unknown. */
 interface ServerInMemory {
   readonly mib: number
   readonly isLeaving: boolean
@@ -49,8 +49,8 @@ interface ServerInMemory {
 }
 
 /**
- * The next server that has to stop before one of `mib` can start. Busy and recently used servers stay as far as they fit.
- * Free memory alone would not do, because the kernel counts mapped weights as cache.
+ * The next server to stop so that a server needing `mib` can start. Busy and recently used servers stay if they fit the budget. Free
+ * memory alone is misleading, because the kernel counts mapped weights as cache.
  */
 export function serverToStop<Server extends ServerInMemory>(
   mib: number,

@@ -1,13 +1,13 @@
-/** Finds out whether servers have different models under one name, and which of these answers. */
+/** Detects servers that offer different models under the same name, and picks the reference model. */
 
 export interface VariantFacts {
   /** `METHOD:HASH`; hashes of different methods cannot be compared. */
   readonly weights: string | undefined
-  /** The size of the files. Servers count a few percent differently, and quantisations differ by more. */
+  /** The size of the model files. Servers report sizes a few percent apart; different quantisations differ by more. */
   readonly sizeBytes: number | undefined
 }
 
-/** `unknown`: nothing speaks for or against it. */
+/** `unknown`: there is no evidence either way. */
 type Sameness = 'same' | 'different' | 'unknown'
 
 const SIZE_TOLERANCE = 0.1
@@ -27,7 +27,7 @@ interface Holder {
   readonly node: { readonly lending?: string | undefined }
 }
 
-/** The server whose model the name means. Load and the asking machine play no part, so the choice stays the same. */
+/** Picks the server whose model is the reference for a name. Load and the requesting machine are ignored, so the choice is stable. */
 export function referenceOf<Of extends Holder>(holders: readonly Of[]): Of | undefined {
   const isLast = ({ node }: Of): number => Number(node.lending === 'last')
   return holders.toSorted(

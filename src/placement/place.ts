@@ -62,7 +62,7 @@ export function place(
   const policy = policyFor(task, candidates, given)
   const choice = choose(task, candidates, policy)
   const chosen = choice.surface === 'none' ? undefined : candidates.find(({ peer }) => peer === choice.peer)
-  // A node that fits a group stays eligible while another one is missing.
+  // A node that fits a group is reported as eligible even while the group is incomplete.
   const isInGroup = ({ peer }: Candidate): boolean =>
     task.group !== undefined && (choice.group?.some((one) => one.peer === peer) ?? true)
   const verdicts = candidates
@@ -75,7 +75,7 @@ export function place(
   return { ...choice, verdicts }
 }
 
-/** Whether one of the asked nodes could run the task, now or after a wait. */
+/** Whether any node selected by `isAsked` could run the task, now or after a wait. */
 export function mayRunOn(
   task: PlacementTask,
   candidates: readonly Candidate[],
@@ -86,7 +86,7 @@ export function mayRunOn(
   return candidates.some((one) => isAsked(one.peer) && objections(task, one, policy).every(canPass))
 }
 
-/** Adds what depends on all candidates to the policy. */
+/** Adds the policy fields that depend on the whole set of candidates. */
 function policyFor(
   task: PlacementTask,
   candidates: readonly Candidate[],
@@ -156,7 +156,7 @@ const ABOUT_MEMORY: ReadonlySet<Reason> = new Set<Reason>([
   'gpu_memory_taken',
 ])
 
-/** The points in which the chosen node is better. If the two are equal, it was chosen because equal nodes take turns. */
+/** The parts of the score in which the chosen node is better. With equal points, the tie-break decided. */
 function whyNotChosen(
   task: PlacementTask,
   candidate: Candidate,

@@ -4,7 +4,7 @@ import type { Surface } from './work-types.ts'
 
 /** The properties of a task that placement uses. */
 export interface PlacementTask {
-  /** The machine that has handed the task to this one. */
+  /** The machine on which the user submitted the task, if it handed the task to this node as its keeper. */
   readonly typedOn?: NodeId | undefined
   readonly id: TaskId
   /** The requested node; `undefined` when any node may run the task. */
@@ -15,9 +15,9 @@ export interface PlacementTask {
   readonly function: string | undefined
   readonly workType: WorkType
   readonly resources: Resources
-  /** A member of an array that counts as one core, although its user has asked for none. */
+  /** An array member that counts as one core although the user reserved none. */
   readonly isFiller?: boolean | undefined
-  /** For a short member of an array: how many of them may be offered for the same cores, and wait at the worker. */
+  /** For short array members: how many may be offered for the same cores and queue at the worker. */
   readonly overbooking?: number | undefined
   /** Size of the command as JSON; 0 for a function call, whose size every node accepts. */
   readonly commandBytes: number
@@ -27,7 +27,7 @@ export interface PlacementTask {
   readonly isOutsideCanary?: boolean
   /** The task may begin elsewhere when its machine is lost. `unless-bound`: its submitter can promise that it will not. */
   readonly moves?: 'always' | 'unless-bound' | undefined
-  /** The machines that the filters of features reject, each with the reason for people. */
+  /** The machines rejected by feature filters, each with a human-readable reason. */
   readonly rejected?: ReadonlyMap<PeerId, string>
   readonly hasSecrets?: boolean
   readonly adminsOnly?: boolean | undefined
@@ -60,27 +60,27 @@ export interface Machine {
 
 /** The cores and memory of a machine. */
 export interface Capacity {
-  /** Whether the worker gives out cores and memory itself. An older version only tells the number of its cores. */
+  /** Whether the worker tracks reservations of cores and memory itself. Older versions report only their core count. */
   readonly isCounted: boolean
   readonly total: Amount
-  /** In use without a reservation, mostly by the owner's programs. Such cores are still given out, and such memory is not. */
+  /** Usage without a reservation, mostly by the owner's programs. These cores can still be reserved; this memory cannot. */
   readonly otherUse: Amount
   readonly reserved: Amount
-  /** The share of short members, of which several are offered for the same core. */
+  /** The share taken by short array members, several of which are offered for the same core. */
   readonly overbooked: Amount
   /** Tasks that have reserved cores, and those that have not. */
   readonly reservingTasks: number
   readonly plainTasks: number
-  /** Tasks of other submitters run there, or some task stands in line. */
+  /** Other submitters' tasks run on the worker, or its reservation queue is not empty. */
   readonly isContested: boolean
   /** The worker has just refused a task for this reason, which its record does not show yet. */
   readonly shortage?: Reason | undefined
-  /** The waiting tasks whose turn has come in the line of the worker. */
+  /** Waiting tasks that have reached the front of the worker's reservation queue. */
   readonly heldFor?: readonly TaskId[] | undefined
   readonly isOnBattery: boolean
 }
 
-/** The state of a machine that is away and may be woken. */
+/** The state of an offline machine that may be woken. */
 export interface Sleep {
   readonly state: 'asleep' | 'waking' | 'not_woken'
   /** For people, such as `desk is asleep; woken 20 s ago`. */
@@ -103,17 +103,17 @@ export interface Candidate {
   readonly onlyByName?: 'frozen' | 'workstation' | undefined
   /** Whether the node's version is too old for the mesh, so that it gets no leases. */
   readonly isOutdated: boolean
-  /** Its role lets it give commands, and run none. */
+  /** The node's role lets it submit commands but not run them. */
   readonly isSubmitter: boolean
-  /** Its role lets it run commands, and give none. */
+  /** The node's role lets it run commands but not submit them. */
   readonly hasWorkerRole?: boolean
-  /** Its system runs no commands, not even its own. */
+  /** The node's operating system is not supported for running commands, even local ones. */
   readonly runsNoCommands?: boolean
-  /** The node that places the task is a guest there, and this is why it cannot be confined. */
+  /** Why the candidate cannot sandbox the task, if the placing node is a guest on it. */
   readonly noSandbox?: Reason | undefined
   /** Whether the node accepts tasks from other nodes, according to its record. */
   readonly remoteExecute: boolean
-  /** It accepts none because remote work is switched off there, which `populi lend` does not change. */
+  /** Remote work is switched off on the node, which `populi lend` does not change. */
   readonly isRemoteOff?: boolean
   readonly runningTasks: number
   /** The size of the largest command that the node accepts. */
@@ -122,7 +122,7 @@ export interface Candidate {
   readonly hasTerminals: boolean
   /** Whether the node can be one of several machines of a task. */
   readonly joinsGroups?: boolean
-  /** Its leases may last longer than the others believe. */
+  /** The node's leases may last longer than other nodes assume. */
   readonly hasUnreliableClock?: boolean
   /** Its setting `lease.bind` is off. */
   readonly needsLeases?: boolean
@@ -130,7 +130,7 @@ export interface Candidate {
   readonly takesSecrets?: boolean
   /** Whether the node accepts files with commands. */
   readonly takesFiles: boolean
-  /** The space that the node has for files, according to its record; `undefined` when it says nothing of that. */
+  /** Free disk space for task files, from the node's record; `undefined` if not reported. */
   readonly filesFreeBytes: number | undefined
   /** Functions that the node offers, according to its record. */
   readonly functions: readonly string[]
@@ -143,18 +143,18 @@ export interface Candidate {
   readonly reservedFor: TaskId | undefined
   /** `undefined` while the number of its cores is unknown. */
   readonly capacity?: Capacity | undefined
-  /** The kinds of its GPUs before this node was restarted, while `machine` is unknown. */
+  /** The candidate's GPU kinds as known before the placing node restarted. Used while `machine` is unknown. */
   readonly lastGpuKinds?: readonly GpuKind[] | undefined
   /** `undefined` until the node has reported its hardware. */
   readonly machine: Machine | undefined
 }
 
 export interface PlacementPolicy {
-  /** The machine whose task it is, when this node chooses for it. Only that one need not lend itself. Absent: this node. */
+  /** The task's owner, if this node places it on another's behalf (default: this node). Only the owner need not accept remote work. */
   readonly author?: PeerId
-  /** This node takes the task only if it lends itself (`filling.ts`). */
+  /** This node is eligible only if it accepts remote work (`filling.ts`). */
   readonly sparesHome?: boolean
-  /** No other machine could run the task, so it cannot move away from this one. */
+  /** The only machine that could run the task, which therefore cannot move elsewhere. */
   readonly onlyMachine?: PeerId
   /** The setting `remote.execute` of this node. */
   readonly remoteExecuteEnabled: boolean
@@ -211,7 +211,7 @@ export type Choice =
       readonly reason: Reason
       /** The node that is closest to being eligible, if all reasons against it can go away by themselves. Then the task can wait. */
       readonly nearest: { readonly nodeId: NodeId; readonly reasons: readonly Reason[] } | undefined
-      /** The machines for which a task waits that needs several. */
+      /** For a task that needs several machines, those that it waits for. */
       readonly group?: Machines
     }
 

@@ -22,7 +22,7 @@ export interface Ranked {
   readonly points: number
 }
 
-/** The reason for each part. The most important one for a person comes first. */
+/** The reason reported when a node scores worse in each part, the most important first. */
 export const WORSE: readonly (readonly [part: keyof Score, reason: Reason])[] = [
   ['owner', 'lent_less_gladly'],
   ['fit', 'larger_than_needed'],
@@ -35,7 +35,7 @@ const LINK_POINTS = { local: 0, lan: 0, overlay: 2, cloud: 8 } as const
 const RTT_STEP_MS = 20
 const RTT_POINTS_MAX = 8
 const OWNER_POINTS = { first: -8, normal: 0, last: 1000 } as const
-/** A machine that is lent first wins against larger ones while it has an idle core. */
+/** A machine with `remote.lending` set to `first` beats larger machines while it has an idle core. */
 const FIRST_AND_IDLE_POINTS = -500
 const BATTERY_POINTS = 2000
 /** Points for each GPU that would stay unused, because a task that needs several GPUs could use them. */

@@ -1,8 +1,8 @@
 import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'
 
 /**
- * Explains which settings keep a task from all other nodes, and how to change them; `undefined` when something else keeps it. No machine lends itself by
- * default, so this is the first blocker in a new mesh.
+ * Explains which settings block a task from all other nodes, and how to change them; `undefined` if settings are not the cause. No
+ * machine accepts remote work by default, so this is the first blocker in a new mesh.
  */
 export function missingSwitches(
   { on, isOutsideCanary }: Pick<PlacementTask, 'on' | 'isOutsideCanary'>,

@@ -26,11 +26,11 @@ export interface Waiting {
   readonly exclude: ReadonlySet<PeerId>
 }
 
-/** The share that a session has. */
+/** A session's current usage, for fair scheduling. */
 export interface Share {
   /** GPUs of its running tasks. A task without GPUs counts as one. */
   readonly atWork: number
-  /** The number of its last turn; 0 when it had none. */
+  /** The sequence number of the session's latest placement; 0 if it had none. */
   readonly lastTurn: number
 }
 
@@ -39,7 +39,7 @@ interface Turn {
   readonly choice: Choice
 }
 
-/** Tries to place all waiting tasks, in the order of their turns. @param shares by session; a missing session has no share yet. */
+/** Tries to place all waiting tasks in scheduling order. @param shares by session; a missing session has no share yet. */
 export function placeWaiting(
   waiting: readonly Waiting[],
   candidates: readonly Candidate[],
@@ -91,7 +91,7 @@ export function withTask(node: Candidate, task: PlacementTask): Candidate {
   return { ...withGpusOf(node, task), ...(capacity && { capacity: withReservation(capacity, task) }) }
 }
 
-/** The same without its cores and memory. */
+/** Like `withTask`, but without reserving the task's cores and memory. */
 export function withGpusOf(node: Candidate, { resources }: PlacementTask): Candidate {
   const { machine, runningTasks } = node
   const taken = new Set(machine === undefined ? [] : fitDevices(resources, machine.gpus)?.devices)
@@ -129,7 +129,7 @@ function linesOf(waiting: readonly Waiting[]): Set<Line> {
   return new Set(lines.values())
 }
 
-/** The line that contains the next task. */
+/** The queue whose oldest task is placed next. */
 function firstOf(lines: ReadonlySet<Line>, got: ReadonlyMap<string, Share>): Line | undefined {
   let first: Line | undefined
   for (const line of lines) if (first === undefined || compareTurns(line, first, got) < 0) first = line

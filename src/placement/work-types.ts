@@ -31,8 +31,8 @@ export const RULES = {
 type Rule = keyof typeof RULES
 
 /**
- * Training over an overlay is gated, because it transfers more data than its owner may expect and its lease depends on a network of others. Collectives
- * may not use an overlay, because they are as slow as the slowest connection between their parts.
+ * Training over an overlay is gated, because it transfers more data than its owner may expect and its lease depends on a third-party
+ * network. Collectives may not use an overlay, because they are as slow as their slowest connection.
  */
 export const WORK_TYPE_MATRIX: Readonly<Record<WorkType, Readonly<Record<Surface, Rule>>>> = {
   agent: { local: 'allowed', lan: 'lease_gated', overlay: 'lease_gated', cloud: 'pilot' },

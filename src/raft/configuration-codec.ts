@@ -1,4 +1,4 @@
-/** A configuration as the data of its log entry. */
+/** Encodes and decodes the data of a configuration log entry. */
 import { z } from 'zod'
 import { decode, encode, LIMITS } from '../base/index.ts'
 import { peerIdSchema } from './codec-fields.ts'
@@ -10,8 +10,8 @@ const sorted = z
 const voters = sorted.max(LIMITS.raftVotersMax)
 
 /**
- * The schema is strict, because a field that a later version adds must not be ignored. The first version had no
- * learners, and its joint configurations always ended by themselves; the defaults read its entries in this sense.
+ * Strict, because a field added by a later version must not be ignored. The defaults cover entries written by the first version, which
+ * had no learners and always left a joint configuration automatically.
  */
 const schema = z
   .strictObject({

@@ -46,7 +46,7 @@ export class ConfigurationHistory {
     this.list.push({ index, configuration })
   }
 
-  /** Forgets the configurations from `index` on, which are not committed, because the log is replaced there. */
+  /** Drops the uncommitted configurations from `index` on, when the log is overwritten from that index. */
   dropFrom(index: LogIndex): void {
     while (this.list.length > this.committed + 1 && this.newest.index >= index) this.list.pop()
   }
@@ -72,9 +72,8 @@ export class ConfigurationHistory {
   }
 
   /**
-   * Whether this server should campaign. While a configuration without it is not committed, it may be the only server
-   * that has the entry, so it still campaigns (thesis §4.2.2). Its own vote counts only if the newest configuration
-   * names it.
+   * Whether this server may campaign. Until its removal is committed it still does, because it may be the only server with that entry
+   * (thesis §4.2.2). Its own vote counts only if the newest configuration names it.
    */
   mayCampaign(self: PeerId): boolean {
     return this.live.some((placed) => isVoter(placed.configuration, self))

@@ -30,7 +30,7 @@ export interface Configuration {
   readonly votersOutgoing: readonly PeerId[]
   /** Sorted; none of them is in `voters`. */
   readonly learners: readonly PeerId[]
-  /** How a joint configuration ends; always `auto` in any other. */
+  /** How a joint configuration ends; always `auto` in a non-joint one. */
   readonly leave: Leave
 }
 
@@ -50,7 +50,7 @@ export function isJoint(configuration: Configuration): boolean {
   return configuration.votersOutgoing.length > 0
 }
 
-/** Whether the peer's vote counts, in either half. */
+/** Whether the peer is a voter in C_old or C_new. */
 export function isVoter(configuration: Configuration, peer: PeerId): boolean {
   return configuration.voters.includes(peer) || configuration.votersOutgoing.includes(peer)
 }
@@ -60,7 +60,7 @@ export function isSoleVoter(configuration: Configuration, peer: PeerId): boolean
   return !isJoint(configuration) && configuration.voters.length === 1 && configuration.voters[0] === peer
 }
 
-/** All peers with a vote, in either half. */
+/** The voters of both C_old and C_new. */
 export function allVoters(configuration: Configuration): ReadonlySet<PeerId> {
   return new Set([...configuration.voters, ...configuration.votersOutgoing])
 }

@@ -85,7 +85,7 @@ interface RaftCoreInit {
 type NotLeader = Extract<ProposeResult, { readonly reason: 'not-leader' }>
 
 export class RaftCore {
-  /** The statements of other servers about their disks. */
+  /** The term and last entry that each peer has reported as persisted. */
   readonly pledges = new Pledges()
   private readonly init: RaftCoreInit
   private state: RaftState
@@ -104,14 +104,14 @@ export class RaftCore {
     this.reportedConfiguration = this.state.configuration
   }
 
-  /** Gives up leadership because this server's store has forgotten votes or entries. The caller passes in nothing more until `rejoined`. */
+  /** Steps down because this server's store has lost votes or entries. The caller must send no further input until `rejoined`. */
   resign(): void {
     this.state.becomeFollower(this.state.term, undefined)
   }
 
   /**
-   * Lets a server take part again after its store had forgotten votes or entries. It grants no vote before its log reaches
-   * `hardState.votesFrom`. Only `base` is left of its log. Both are on its disk.
+   * Resumes after the store lost votes or entries. Only `base` remains of the log, and no vote is granted until the log reaches
+   * `hardState.votesFrom`. Both arguments must already be on disk.
    */
   rejoined(hardState: HardState, base: LogBase): void {
     const { self, options, random } = this.init
@@ -121,7 +121,7 @@ export class RaftCore {
     this.compaction = undefined
   }
 
-  /** Begins a new log with this server as the only voter (`takeover.ts`). Not while a snapshot is being installed. */
+  /** Begins a new log with this server as the only voter (`takeover.ts`). Must not be called while a snapshot is being installed. */
   takeOver(takeover: Takeover): void {
     takeOver(this.state, takeover)
   }
@@ -137,7 +137,7 @@ export class RaftCore {
     return state.isAlone ? 1 : untilVerdict
   }
 
-  /** The same for the first tick that may find a peer, or this server's disk, silent for too long. */
+  /** Like `ticksUntilDue`, but only for timeouts on a peer or on this server's disk. */
   get ticksUntilVerdict(): number {
     const { state, writes, leadership } = this
     if (leadership === undefined) return Math.max(1, state.ticksUntilTimeout)
@@ -145,8 +145,8 @@ export class RaftCore {
   }
 
   /**
-   * Makes every timeout that judges a peer or the disk `factor` times as long, because servers are slow at the moment. An election would
-   * only add to their load. Heartbeats keep their interval, so the other servers need not know.
+   * Multiplies all peer and disk timeouts by `factor` while servers are slow, since an election would only add load. The heartbeat
+   * interval is unchanged, so other servers need not know.
    */
   setSlowness(factor: number): void {
     this.state.slowness = factor
@@ -158,14 +158,14 @@ export class RaftCore {
     writes.tick()
     if (state.role.role === 'leader') {
       tickLeader(state, state.role.leadership)
-      // Followers that still get heartbeats would never look for a leader with a working disk.
+      // Step down if the disk hangs: followers that still get heartbeats would never elect a leader with a working disk.
       if (writes.isHanging) state.becomeFollower(state.term, undefined)
       return
     }
     state.electionElapsed++
     if (state.ticksUntilTimeout > 0 && !state.isAlone) return
     if (!state.mayCampaign) {
-      // This server never campaigns, but it stops naming a leader that is silent.
+      // This server cannot campaign, so it only forgets the leader that timed out.
       state.becomeFollower(state.term, undefined)
       state.restartElectionTimer()
     } else if (!writes.isUnderWay) {
@@ -189,10 +189,7 @@ export class RaftCore {
     return this.dispatch(message)
   }
 
-  /**
-   * The connection to `peer` was closed. This is only a hint: a follower soon asks the others instead of waiting for its leader's silence,
-   * and a leader treats the messages on their way as lost.
-   */
+  /** Hints that the connection to `peer` closed. A follower that lost its leader starts a pre-vote early, and a leader treats in-flight messages as lost. */
   loseContact(peer: PeerId): void {
     const { state } = this
     if (state.role.role === 'leader') state.role.leadership.progress.get(peer)?.startOver()
@@ -226,7 +223,7 @@ export class RaftCore {
     return leadership === undefined ? this.notLeader() : startTransfer(this.state, leadership, to)
   }
 
-  /** Tells `peer` the commit index at once instead of with the next tick, because a request there waits for it. */
+  /** Sends `peer` the commit index without waiting for the next tick, because a request on that peer is waiting for it. */
   tellCommit(peer: PeerId): void {
     this.leadership?.progress.get(peer)?.tellCommit()
   }

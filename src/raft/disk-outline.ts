@@ -25,10 +25,10 @@ export class DiskOutline {
     this.spans = spans
   }
 
-  /** Whether a server with this disk can have made the pledge. */
+  /** Whether this disk is consistent with the pledge. */
   keeps({ term, index, entryTerm }: Pledge): boolean {
     if (term !== this.term) return term < this.term
-    // Entries that were cut off were committed, so they are the same at every server.
+    // Compacted entries were committed, so they are the same on every server.
     if (index <= this.baseIndex) return true
     return index <= this.lastIndex && this.spans.findLast(({ from }) => from <= index)?.term === entryTerm
   }

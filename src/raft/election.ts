@@ -65,10 +65,7 @@ export function countOwnVote(state: RaftState, votedTerm: number, vote: PeerId |
   countVotes(state, state.role.ballot)
 }
 
-/**
- * The leader hands leadership over (thesis §3.10). It has made sure that this log is as long as its own, so no pre-vote
- * is needed, and the voters need not wait until they miss the leader.
- */
+/** Leadership transfer (thesis §3.10). The leader has brought this log up to date, so no pre-vote is needed, and voters need not wait for their election timeout. */
 export function onTimeoutNow(state: RaftState, message: TimeoutNow): StepResult {
   if (state.leader !== message.from || !state.mayCampaign)
     return { outcome: 'ignored', reason: 'not-expected' }
@@ -90,9 +87,8 @@ export function onPreVoteRequest(state: RaftState, request: PreVoteRequest): Ste
 }
 
 /**
- * Every candidate gets an answer, even one that is no member, and even from a learner. This server's configuration may
- * be older than the candidate's, and its vote may be the missing one (thesis §4.2.1). The candidate knows which votes
- * count.
+ * Every server answers every candidate, even if it is a learner or the candidate is not in its configuration. That configuration may be
+ * stale, and this vote may be the deciding one (thesis §4.2.1). The candidate knows which votes count.
  */
 export function onVoteRequest(state: RaftState, request: VoteRequest): StepResult {
   const isFree = state.vote === undefined && state.leader === undefined

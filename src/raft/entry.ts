@@ -20,9 +20,9 @@ export interface HardState {
   readonly vote: PeerId | undefined
   readonly commitIndex: LogIndex
   /**
-   * Absent on a healthy server. A rebuilt store has forgotten votes and entries, so its server grants no vote and does
-   * not campaign before its log reaches this index (ADR 0009). At this index lies a committed entry of `term` by which
-   * the group had removed the server, so no decision depends on what it forgot.
+   * Set only after the store was rebuilt and so lost votes and entries. The server neither votes nor campaigns until its log reaches this
+   * index (ADR 0009). The index is that of a committed entry of `term` by which the group had removed the server, so no decision depends
+   * on the lost state.
    */
   readonly votesFrom?: LogIndex
 }

@@ -14,7 +14,7 @@ type LeaderRequest = AppendRequest | HeartbeatRequest | InstallSnapshot
 /** The request's term is the current one. */
 export function onAppendRequest(state: RaftState, request: AppendRequest): StepResult {
   const { log } = state
-  // The longer log belongs to the later of two takeovers.
+  // After two concurrent takeovers, the later one has the longer log and wins.
   if (leadsAlone(state) && request.prevIndex > log.lastIndex) state.becomeFollower(state.term, undefined)
   if (isSecondLeader(state, request)) return { outcome: 'refused', reason: 'second-leader' }
   if (state.pendingSnapshot !== undefined) {
@@ -48,10 +48,7 @@ export function onAppendRequest(state: RaftState, request: AppendRequest): StepR
   return acceptUpTo(state, request, lastNew)
 }
 
-/**
- * Terms never fall along a log, so no entry before a committed one has a later term. The sender leads with a log from
- * before a takeover that it does not know yet (`outdated-log.ts`).
- */
+/** Detects a leader whose log predates a takeover (`outdated-log.ts`). Terms never decrease along a log, so no entry before a committed one can have a higher term. */
 function contradicts(log: RaftLog, entries: readonly Entry[]): boolean {
   const last = entries.at(-1)
   if (last === undefined || last.index > log.commitIndex) return false
@@ -61,7 +58,7 @@ function contradicts(log: RaftLog, entries: readonly Entry[]): boolean {
 /** The request's term is the current one. */
 export function onHeartbeatRequest(state: RaftState, request: HeartbeatRequest): StepResult {
   if (isSecondLeader(state, request)) {
-    // A heartbeat does not tell which log is longer, but the first message of a leader in the next term does.
+    // A heartbeat does not show whose log is longer. Move to the next term, where the leader's first message will show it.
     if (leadsAlone(state)) state.becomeFollower(term(state.term + 1), undefined)
     return { outcome: 'refused', reason: 'second-leader' }
   }
@@ -101,10 +98,7 @@ export function onInstallSnapshot(state: RaftState, request: InstallSnapshot): S
   return acceptUpTo(state, request, index)
 }
 
-/**
- * The only voter has elected itself. Then another leader of its term can only come from another takeover, at almost the same
- * time (`outdated-log.ts`).
- */
+/** Whether this server leads as the sole voter. A second leader in its term can then only come from a near-simultaneous takeover (`outdated-log.ts`). */
 function leadsAlone({ role, configuration, self }: RaftState): boolean {
   return role.role === 'leader' && isSoleVoter(configuration, self)
 }

@@ -11,9 +11,8 @@ interface WaitingRead {
 
 interface Transfer {
   readonly to: PeerId
-  /** The ticks that are left for the transfer. */
   ticksLeft: number
-  /** The other server was told to campaign. */
+  /** Whether `timeout-now` has been sent to the target. */
   isAsked: boolean
 }
 
@@ -37,7 +36,7 @@ export class Leadership {
   pace = 1
   /** The pace that voters and learners expect: that of the last heartbeat, or 1 after any other message. */
   toldPace = { voters: 1, learners: 1 }
-  /** Heartbeats leave with the next `Ready`. If that comes late, they do not pile up. */
+  /** Heartbeats are sent with the next `Ready`. As a flag, they cannot pile up if that is delayed. */
   isHeartbeatDue = false
   /** The newest heartbeat round that was started. */
   heartbeatRound = 0
@@ -53,7 +52,7 @@ export class Leadership {
     return this.progress.get(peer)?.matchIndex ?? logIndex(0)
   }
 
-  /** Starts to track new members and drops former ones. `isActive`: whether the new ones count as heard from. */
+  /** Tracks added servers and drops removed ones. `isActive`: whether added servers start as active for CheckQuorum. */
   trackMembers(
     others: ReadonlySet<PeerId>,
     nextIndex: LogIndex,

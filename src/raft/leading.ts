@@ -147,7 +147,7 @@ export function advanceCommit(state: RaftState, leadership: Leadership): void {
       // The second entry of a change is proposed automatically, also by a leader that inherited the first.
       if (state.configuration.leave === 'auto' && quorum >= leadership.configurationBarrier)
         appendConfiguration(state, leadership, leaveJoint(state.configuration))
-      // Learners that the change removed are out as soon as the first entry is committed.
+      // Removed learners stop receiving the log as soon as the joint configuration is committed.
       else if (isUpdate) trackEverybody(state, leadership, logIndex(log.lastIndex + 1), true)
     } else if (isUpdate && state.configurations.currentIndex <= quorum) {
       endChange(state, leadership)
@@ -175,7 +175,7 @@ function appendConfiguration(state: RaftState, leadership: Leadership, next: Con
   const { index } = appendEntry(state, 'configuration', encodeConfiguration(next))
   state.configurations.append(index, next)
   leadership.configurationBarrier = index
-  // A new member counts as heard from, so that the leader does not step down because the member has yet to answer.
+  // A new server starts as active, so that CheckQuorum does not make the leader step down before that server can answer.
   trackEverybody(state, leadership, index, true)
   return index
 }

@@ -24,7 +24,7 @@ export class RaftLog {
   private base: LogBase
   private commit: number
   private persisted: number
-  /** Last index of the write under way that has not been replaced since; equals `persisted` when there is no write. */
+  /** The last index of the in-flight write that has not been overwritten since; equals `persisted` when no write is in flight. */
   private writing: number
   private handedOut: number
   private applied: number
@@ -92,7 +92,7 @@ export class RaftLog {
     return present(this.entries[index - this.base.index - 1], `entry ${index}`)
   }
 
-  /** §5.4.1: whether a log that ends there is at least as up-to-date as this one. */
+  /** §5.4.1: whether a log that ends at `lastIndex` and `lastTerm` is at least as up-to-date as ours. */
   isUpToDate(lastIndex: LogIndex, lastTerm: Term): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex)
   }
@@ -204,10 +204,7 @@ export class RaftLog {
     this.applied = index
   }
 
-  /**
-   * The index at which the log should be cut, so that half of both limits stays. `undefined` while the applied part is
-   * within both limits.
-   */
+  /** The index to compact to, so that the applied entries shrink to half of both limits. `undefined` while they are within both limits. */
   cutIndex(entriesMax: number, bytesMax: number): LogIndex | undefined {
     const isWithin = this.applied - this.base.index <= entriesMax && this.appliedBytes <= bytesMax
     if (isWithin || this.applied <= this.base.index) return undefined
@@ -238,7 +235,7 @@ export class RaftLog {
     this.writing = base.index
   }
 
-  /** The state machine has reached the base. */
+  /** Called when the state machine has loaded the snapshot. */
   installed(): void {
     assert(!this.isApplying, 'a snapshot is installed while nothing is being applied')
     this.handedOut = this.base.index

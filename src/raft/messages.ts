@@ -31,9 +31,7 @@ export interface PreVoteResponse extends Envelope {
 
 export interface VoteRequest extends Envelope, LogEnd {
   readonly type: 'vote-request'
-  /**
-   * The leader itself asked for this election, so a voter does not refuse it because it still hears from the leader.
-   */
+  /** The leader requested this election, so voters take part even while the leader lease is in force. */
   readonly isTransfer: boolean
 }
 
@@ -70,14 +68,14 @@ export interface AppendRejected extends Envelope {
 
 export interface HeartbeatRequest extends Envelope {
   readonly type: 'heartbeat-request'
-  /** The leader's commit index, as far as the leader knows that this follower's log matches. */
+  /** The leader's commit index, capped at this follower's match index. */
   readonly commitIndex: LogIndex
   /**
    * Rises within a term. An answer proves that the follower still followed this leader after the leader had sent the
    * round.
    */
   readonly round: number
-  /** The next heartbeats come this many times more rarely than usual: `RaftOptions.idlePace`, or 1. */
+  /** The slowdown factor for the next heartbeats: `RaftOptions.idlePace`, or 1. */
   readonly pace: number
 }
 
@@ -125,7 +123,7 @@ type IgnoreReason =
   | 'stale-term'
   /** A request for a (pre-)vote within an election timeout after the last message of the leader (§6, thesis §4.2.3). */
   | 'leader-lease'
-  /** An answer to a question that this server no longer asks. */
+  /** A response to a request that is no longer pending. */
   | 'not-expected'
   /** An answer from a server that the configuration does not name. */
   | 'unknown-peer'
@@ -150,5 +148,5 @@ export type RefuseReason =
   | 'second-leader'
   /** The message would replace a committed entry. */
   | 'conflicts-with-committed'
-  /** The message names an index, or a heartbeat round, that does not exist at the server to which it belongs. */
+  /** The message refers to a log index or a heartbeat round that does not exist. */
   | 'beyond-log'

@@ -26,10 +26,9 @@ export interface RaftOptions {
    */
   readonly learnerHeartbeatTicks: number
   /**
-   * A leader that had nothing to do for `idleAfterTicks` announces this factor in its heartbeats. Its followers then
-   * wait that many times longer before they miss it, and so does its own check of the quorum. The first new entry ends
-   * this for every server that receives it. A larger factor makes an idle group cheaper. A smaller one detects a silent
-   * leader sooner during that time (a closed connection is noticed at once in any case). 1 turns this off.
+   * A leader that has been idle for `idleAfterTicks` announces this factor in its heartbeats. It multiplies the followers' election
+   * timeout and the leader's CheckQuorum interval, until a server receives a new entry. A larger factor makes an idle group cheaper; a
+   * smaller one detects a silent leader sooner (a closed connection is always noticed at once). 1 turns this off.
    */
   readonly idlePace: number
   /** `heartbeatTicks` of an idle leader. At most a third of the stretched `electionTicks`. */

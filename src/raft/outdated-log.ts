@@ -9,12 +9,9 @@
 import { type LogIndex, logIndex, type Term, type UnixMs } from '../base/index.ts'
 import type { RaftMessage } from './messages.ts'
 
-/** More entries and terms than a group can have had since the time in the first index of its log. */
+/** An upper bound on the entries and terms that a group can use up per millisecond. */
 const INDEXES_PER_MS = 256
-/**
- * A second of them. Without a takeover, a term is that far above the end of a log only after 262,144 elections that nobody
- * has won, which takes more than a day.
- */
+/** About one second's worth of indexes. Without a takeover, a term gets this far ahead of the log only after 262,144 failed elections, which take more than a day. */
 const GAP = 2 ** 18
 
 interface LogEnd {
@@ -22,12 +19,12 @@ interface LogEnd {
   readonly lastIndex: LogIndex
 }
 
-/** Where the log begins that replaces one with this end. */
+/** The first index of the new log in a takeover, given the end of the old log. */
 export function takeoverIndex({ term, lastIndex }: LogEnd, now: UnixMs): LogIndex {
   return logIndex(Math.max(now * INDEXES_PER_MS, 2 * GAP + Math.max(term, lastIndex)))
 }
 
-/** Whether a server in this term knows of a later takeover than its log. */
+/** Whether the term comes from a takeover that the log does not contain. */
 export function isOutdated({ term, lastIndex }: LogEnd): boolean {
   return term - lastIndex > GAP
 }

@@ -1,12 +1,11 @@
 /**
- * What other servers have said about their own disks, as far as this server has heard it.
+ * A pledge is the term and last entry that a peer has reported as persisted.
  *
- * A message that names a term, or acknowledges entries, leaves only when the sender's disk has them. So a server that
- * comes back with less than it once reported has an older disk. It cannot notice this by itself, but the servers that
- * heard it can tell it (ADR 0027).
+ * A message that names a term or acknowledges entries is sent only after they are on disk. So a server that returns with less than it
+ * once reported has a rolled-back disk. It cannot detect that itself, but the peers that recorded its pledge can (ADR 0027).
  *
- * Only the newest term of a server counts, and in that term the last entry that it acknowledged. The term never falls,
- * and within one term a log never loses entries of that term's leader. Over several terms a log may become shorter.
+ * Only a server's newest term counts, and within it the last acknowledged entry. The term never decreases, and within one term a log
+ * never loses entries of that term's leader. Across terms a log may become shorter.
  */
 import { type LogIndex, logIndex, type PeerId, type Term, term } from '../base/index.ts'
 import type { RaftMessage } from './messages.ts'
@@ -47,7 +46,7 @@ export class Pledges {
     if (type !== 'pre-vote-request') this.track(from, { ...NO_PLEDGE, term: spoken })
   }
 
-  /** `peer` has acknowledged entries of its leader, which is this server. */
+  /** Records a pledge of `peer`, unless a later one is already known. */
   track(peer: PeerId, pledge: Pledge): void {
     const before = this.of(peer)
     const after = laterPledge(before, pledge)

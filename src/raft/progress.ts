@@ -25,7 +25,7 @@ export interface ProgressView {
   readonly mode: 'probe' | 'replicate' | 'snapshot'
   /** Whether the follower was heard from since the last check of the quorum. */
   readonly active: boolean
-  /** Append messages that are on their way. */
+  /** The number of unacknowledged append messages. */
   readonly inflight: number
 }
 
@@ -60,14 +60,14 @@ export class Progress implements ProgressView {
   /** The newest heartbeat round that the follower answered. */
   answeredRound = 0
   private readonly rules: SendingRules
-  /** Appends with entries that are on their way, in the order of sending. */
+  /** In-flight appends that carry entries, oldest first. */
   private readonly window: Inflight[] = []
   private inflightBytes = 0
-  /** In `probe`: the one message is on its way. */
+  /** In `probe` mode: a probe is in flight. */
   private waiting = false
   /** The last entries, or the snapshot, were not acknowledged in time. An empty append asks whether they arrived. */
   private doubted = false
-  /** In `snapshot`: the end of the snapshot that is on its way; absent while the driver has not provided one. */
+  /** In `snapshot` mode: the last index and term of the in-flight snapshot; absent until the driver provides one. */
   private snapshotEnd: LogEnd | undefined
   /** The newest commit index in an append that the follower may have received. */
   private commitSent = logIndex(0)
@@ -90,7 +90,6 @@ export class Progress implements ProgressView {
     return this.mode === 'snapshot' && this.snapshotEnd === undefined
   }
 
-  /** The snapshot that is on its way. */
   get snapshotUnderWay(): LogEnd | undefined {
     return this.mode === 'snapshot' ? this.snapshotEnd : undefined
   }
@@ -170,10 +169,7 @@ export class Progress implements ProgressView {
     this.waiting = true
   }
 
-  /**
-   * The log was cut. If the next probe lay before the cut, it moves to the new beginning of the log, and asks whether
-   * the follower has the entries up to there.
-   */
+  /** Called after compaction. A probe that would target a compacted entry moves to the new start of the log. */
   logWasCut(baseIndex: LogIndex): void {
     if (this.mode === 'probe') this.nextIndex = logIndex(Math.max(this.nextIndex, baseIndex + 1))
   }
@@ -182,7 +178,7 @@ export class Progress implements ProgressView {
   accepted(matchIndex: LogIndex, baseIndex: LogIndex): boolean {
     const isUpdate = matchIndex > this.matchIndex
     if (this.mode !== 'replicate' && matchIndex >= this.matchIndex) {
-      // A snapshot is finished as soon as the two logs meet, even if another snapshot was the cause.
+      // Snapshot mode ends as soon as the logs match, even if a different snapshot made them match.
       if (this.mode === 'probe' || matchIndex >= baseIndex) this.becomeReplicate(matchIndex)
       else if (matchIndex >= (this.snapshotEnd?.index ?? Number.POSITIVE_INFINITY))
         this.becomeProbe(logIndex(matchIndex + 1))
@@ -195,9 +191,9 @@ export class Progress implements ProgressView {
   }
 
   /**
-   * The follower has no entry like the leader's at `rejectedIndex`, but may have one at `agreeIndex`. An answer to any
-   * message but the one on its way is old and changes nothing. The same holds for an answer that denies an entry which
-   * was acknowledged before: it is old, or the follower has lost its disk, and asking it again at once would never end.
+   * The follower's log differs from the leader's at `rejectedIndex`, but may match at `agreeIndex`. A rejection of anything but the
+   * in-flight message is stale and ignored. So is a rejection of an acknowledged entry: either it is stale or the follower has lost its
+   * disk, and retrying at once would loop forever.
    */
   rejected(rejectedIndex: LogIndex, agreeIndex: LogIndex): void {
     if (rejectedIndex <= this.matchIndex || this.mode === 'snapshot') return

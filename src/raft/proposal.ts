@@ -8,9 +8,8 @@ interface NotLeader {
 }
 
 /**
- * `accepted` is no promise: it says only that the entry is in the leader's log at that index and term. The proposal is
- * committed when an entry with both comes out of `committedEntries`. It is lost for good when an entry of another term
- * comes out at that index.
+ * `accepted` means only that the entry is in the leader's log at `index` and `term`. The proposal is committed when `committedEntries`
+ * delivers an entry with that index and term, and lost if it delivers a different term at that index.
  */
 export type ProposeResult =
   | { readonly accepted: true; readonly index: LogIndex; readonly term: Term }
@@ -53,7 +52,7 @@ export type ReadResult =
    */
   | { readonly accepted: false; readonly reason: 'nothing-committed-in-term' | 'too-many-reads' }
 
-/** Rises with each read in one incarnation of the core. */
+/** Increases with each read; starts over when the core restarts. */
 export type ReadId = number
 
 /** The state machine may answer the read once it has applied `index`. */

@@ -49,12 +49,12 @@ export interface Ready {
   readonly messages: readonly RaftMessage[]
   readonly write: ReadyWrite | undefined
   /**
-   * Entries that are committed and on this server's own disk, in order, each exactly once per incarnation of the core. They
-   * include all kinds, so that indexes have no gap (except where a snapshot replaced entries). At most about
-   * `LIMITS.raftReadyBytesMax` bytes; the rest comes in a later `Ready`.
+   * Entries that are committed and on this server's disk, in order, each delivered once between restarts of the core. All kinds are
+   * included, so indexes have no gaps (except where a snapshot replaced entries). At most about `LIMITS.raftReadyBytesMax` bytes; the
+   * rest comes in a later `Ready`.
    */
   readonly committedEntries: readonly Entry[]
-  /** The log may begin there from now on. */
+  /** The new base of the log. The store may drop the entries up to it. */
   readonly compaction: LogBase | undefined
   /** Followers that lack entries which this leader has compacted. */
   readonly snapshotsWanted: readonly PeerId[]

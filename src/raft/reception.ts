@@ -1,6 +1,6 @@
 /**
- * The checks of every message before the rule of its type: whether a correct server can have sent it, and whether its
- * term is current ("Rules for Servers: all servers").
+ * Checks applied to every message before dispatch: whether a correct server could have sent it, and whether its term is current ("Rules
+ * for Servers: all servers").
  */
 import { CodedError, type LogIndex, logIndex, term } from '../base/index.ts'
 import { decodeConfiguration } from './configuration-codec.ts'

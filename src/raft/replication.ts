@@ -1,8 +1,8 @@
 /**
- * How a leader sends the log to its followers (§5.3, §7). `answers.ts` handles their answers.
+ * How a leader sends the log to its followers (§5.3, §7). `core.ts` handles their responses.
  *
- * Appends are created when a `Ready` is taken, not when an entry is proposed. Each contains the entries that the
- * follower lacks at that moment, so all proposals since the last `Ready` travel together.
+ * Appends are created when a `Ready` is taken, not when an entry is proposed. Each contains the entries that the follower lacks at that
+ * moment, so all proposals since the last `Ready` are sent together.
  */
 import { type LogIndex, logIndex, type PeerId, present } from '../base/index.ts'
 import { encodeConfiguration } from './configuration-codec.ts'
@@ -12,8 +12,8 @@ import type { Progress } from './progress.ts'
 import type { RaftState } from './state.ts'
 
 /**
- * The factor by which heartbeats are rarer than usual: `idlePace` while the leader has nothing to do. Missing an idle
- * leader later does no harm, because the first new entry is sent at once and restores the usual pace.
+ * The heartbeat slowdown factor: `idlePace` while the leader is idle, otherwise 1. Slower failure detection is harmless then, because the
+ * first new entry is sent at once and restores the usual pace.
  */
 export function paceOf(state: RaftState, leadership: Leadership): number {
   const { idleAfterTicks, idlePace } = state.options
@@ -30,7 +30,7 @@ export function heartbeatInterval(state: RaftState, leadership: Leadership): num
   return pace > 1 ? state.options.idleHeartbeatTicks : state.options.heartbeatTicks
 }
 
-/** Whether there are entries since the idle time began, reads, or a transfer. */
+/** Whether the leader has new entries since it became idle, pending reads, or a transfer in progress. */
 export function hasWork({ log }: RaftState, { idleIndex, reads, transfer }: Leadership): boolean {
   return log.lastIndex !== idleIndex || reads.length > 0 || transfer !== undefined
 }

@@ -43,7 +43,7 @@ export function restore(init: RestoreInit): RaftState {
   return new RaftState({ self, options, random, log, configurations, hardState })
 }
 
-/** The base that replaces a log of which only the applied state is kept. */
+/** Builds a log base at `appliedIndex`, for discarding the log while keeping the applied state. */
 export function baseOf(saved: SavedLog, appliedIndex: LogIndex): LogBase {
   const { base, entries } = saved
   if (appliedIndex === base.index) return base

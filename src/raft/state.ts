@@ -122,8 +122,8 @@ export class RaftState {
   }
 
   /**
-   * Whether this server need not wait for others before it campaigns. The only voter follows another leader when that one
-   * has changed the configuration, or has taken the group over and is about to send its log.
+   * Whether this server, as the sole voter, may campaign without waiting. A sole voter can still be following a leader that changed the
+   * configuration, or that took the group over and is about to send its log.
    */
   get isAlone(): boolean {
     const { role, configuration, self, log, term } = this
@@ -186,9 +186,8 @@ export class RaftState {
   }
 
   /**
-   * The connection to the leader was closed. This does not prove that the leader is gone, but it is reason enough to
-   * ask the other voters, which PreVote makes harmless. The voters take turns, two ticks apart. A whole election fits
-   * between two turns, so the vote is not split, as it often would be with random delays within so few ticks.
+   * Called when the connection to the leader closes. The leader may still be alive, but PreVote makes an early campaign harmless. Voters
+   * are staggered two ticks apart, which is enough for a whole election. Random delays within so few ticks would often split the vote.
    */
   leaderLost(): void {
     if (this.role.role !== 'follower' || this.role.leader === undefined) return

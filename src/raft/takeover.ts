@@ -13,7 +13,7 @@ export interface Takeover {
   /** The result of `takeoverIndex`. */
   readonly index: LogIndex
   readonly learners: readonly PeerId[]
-  /** The state machine with everything that is in the log of this server, committed or not. */
+  /** A snapshot of the state machine with all of this server's log applied, including uncommitted entries. */
   readonly data: Uint8Array
 }
 
@@ -28,7 +28,7 @@ export function takeoverBase(
   return { index, term: term(index), configuration }
 }
 
-/** The new log counts as soon as it is on the disk. Then this server is elected with its next tick. */
+/** The new log takes effect once it is on disk. This server then elects itself on its next tick. */
 export function takeOver(state: RaftState, { index, learners, data }: Takeover): void {
   assert(state.pendingSnapshot === undefined, 'no snapshot is being installed')
   state.becomeFollower(term(index), undefined)

@@ -17,7 +17,7 @@ export function startTransfer(state: RaftState, leadership: Leadership, to: Peer
   return { accepted: true }
 }
 
-/** Called when the log of the other server may have become as long as this one. */
+/** Called when the transfer target may have caught up with the leader's log. */
 export function continueTransfer(state: RaftState, leadership: Leadership): void {
   const { transfer } = leadership
   if (transfer === undefined || transfer.isAsked) return
@@ -26,7 +26,6 @@ export function continueTransfer(state: RaftState, leadership: Leadership): void
   state.messages.push({ type: 'timeout-now', from: state.self, to: transfer.to, term: state.term })
 }
 
-/** Counts a tick of a transfer. */
 export function tickTransfer({ transfer }: Leadership): 'over' | 'goes-on' {
   if (transfer === undefined) return 'goes-on'
   transfer.ticksLeft--

@@ -35,7 +35,7 @@ export class Writes {
     this.ticks++
   }
 
-  /** The disk has needed a whole election timeout for one write. */
+  /** Whether the current write has taken a whole election timeout. */
   get isHanging(): boolean {
     return this.ticksUntilHanging <= 0
   }
@@ -52,7 +52,7 @@ export class Writes {
     return this.isFree && (this.isDue || this.state.messagesAfterPersist.length > 0)
   }
 
-  /** Begins a write if one is due. If none is, the waiting messages join those that leave at once. */
+  /** Begins a write if one is due. Otherwise releases the waiting messages for sending. */
   begin(): ReadyWrite | undefined {
     if (!this.isFree) return undefined
     const { state } = this

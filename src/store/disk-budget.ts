@@ -1,14 +1,13 @@
 /**
- * Space on the disk that the database of a node shares with the output of tasks (ADR 0031). The output gives way:
- * before more output is written, and when the database finds the disk full, the oldest output is removed until
- * `LIMITS.diskReserveBytesMax` are free. Output for which there is still no space is not kept. A database without space
- * waits until there is some, because a node that ended instead could not start again.
+ * Manages the disk space that a node's database shares with task output (ADR 0031). The database has priority: before more output is
+ * written, and when the database finds the disk full, the oldest output is deleted until `LIMITS.diskReserveBytesMax` are free. Output
+ * that still does not fit is dropped. The database waits for free space, because a node that exited instead could not start again.
  */
 import { statfs } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CodedError, LIMITS } from '../base/index.ts'
 
-/** The space of a disk, in bytes. */
+/** In bytes. */
 export interface DiskSpace {
   readonly free: number
   readonly total: number
@@ -30,15 +29,15 @@ interface DiskBudgetInit {
  */
 type RemoveOldest = () => Promise<number>
 
-/** A small disk holds a small database, so this part of the disk is enough as the reserve. */
+/** Caps the reserve at this fraction of the disk, since a small disk holds only a small database. */
 const RESERVE_PART = 1 / 4
-/** The part of the reserve that a database needs to continue. */
+/** The fraction of the reserve that must be free before the database retries a write. */
 const RETRY_PART = 1 / 8
 const POLL_MS = 1000
 
 export class DiskBudget {
   private readonly init: DiskBudgetInit
-  /** In the order in which they give way. */
+  /** In eviction order. */
   private readonly removers: RemoveOldest[] = []
   private making: Promise<Made> | undefined
   private madeAt = Number.NEGATIVE_INFINITY
@@ -65,10 +64,7 @@ export class DiskBudget {
     return (await this.makeOnce()).isThere
   }
 
-  /**
-   * Called before a database is opened, because opening writes to several files. @throws CodedError `store.full` when
-   * the caller does not wait
-   */
+  /** Called before a database is opened, because opening writes to several files. @throws CodedError `store.full` without `onFull`, or after `stopWaiting` */
   async ready(): Promise<void> {
     await this.make()
     await this.untilWritten(async () => {
@@ -85,8 +81,8 @@ export class DiskBudget {
   }
 
   /**
-   * Repeats `write` while it finds the disk full, so `write` must be repeatable.
-   * @throws CodedError `store.full` when the caller does not wait; also every other error of `write`
+   * Retries `write` while the disk is full, so `write` must be idempotent.
+   * @throws CodedError `store.full` without `onFull`, or after `stopWaiting`; also every other error of `write`
    */
   async untilWritten<Value>(write: () => Promise<Value>): Promise<Value> {
     for (let isTold = false; ; ) {

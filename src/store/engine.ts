@@ -20,17 +20,14 @@ export interface Engine extends RecordSource {
   write(operations: readonly Operation[]): Promise<void>
   /** Makes writes that wait for space on the disk fail from now on. */
   stopWaiting(): void
-  /**
-   * Removes the records with keys from `from` to `to`, both included, in the background and without a sync. Only for
-   * records that have no meaning any more, because a crash may bring any of them back.
-   */
+  /** Deletes the keys from `from` to `to` inclusive, in the background and without a sync. Only for obsolete records, because a crash may bring them back. */
   discard(from: Uint8Array, to: Uint8Array): void
   close(): Promise<void>
 }
 
 /** The reading half of an engine. */
 export interface RecordSource {
-  /** Names the place in errors. */
+  /** The location shown in error messages. */
   readonly path: string
   /**
    * Visits every record whose key starts with the byte `prefix`, in ascending order of key.
@@ -49,7 +46,7 @@ export interface HighWaterMark {
    * opens.
    */
   readonly found: number | undefined
-  /** Set when the mark cannot be kept any more. From then on no batch may be acknowledged. */
+  /** Set when writing the mark has failed. From then on no batch may be acknowledged. */
   readonly failure: CodedError | undefined
   /**
    * Sets the mark to `batch`. Called once, after `found` was checked and before the first batch. Resolves when the mark

@@ -4,10 +4,7 @@
  */
 import { type LogIndex, logIndex } from '../base/index.ts'
 
-/**
- * The parts of the store of which the ledger keeps a fingerprint, in the order of the ledger. New sections are added at
- * the end.
- */
+/** The parts of the store, in the order in which the ledger lists their fingerprints. Add new sections at the end. */
 export const SECTIONS = [
   'hardState',
   'entries',
@@ -39,7 +36,7 @@ export const ENTRY_KEY_BYTES = 9
 const HALF = 2 ** 32
 const UTF8_STRICT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** The key of a record without a name, which is the only one of its section. */
+/** The key for a section that holds a single record. */
 export function soleKey(section: Section | 'format' | 'ledger'): Uint8Array {
   return Uint8Array.of(PREFIX[section])
 }

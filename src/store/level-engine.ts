@@ -25,10 +25,7 @@ const OPTIONS = {
   maxOpenFiles: LIMITS.storeOpenFilesMax,
 } as const
 
-/**
- * Records that LevelDB hands over at once while reading. Each handover crosses into JavaScript, so it has to carry many
- * records.
- */
+/** Records per iterator read. Each read crosses from native code into JavaScript, so it should carry many records. */
 const SCAN_RECORDS = 1000
 const SCAN_BYTES = 1024 * 1024
 
@@ -58,9 +55,7 @@ class LevelEngine implements Engine {
   readonly mark: MarkFile
   private readonly space: DiskBudget
   private database: Level<Uint8Array, Uint8Array>
-  /**
-   * Writes run one after the other. After a full disk has cut a record short, LevelDB would lose the record behind it.
-   */
+  /** Serializes writes. If a full disk truncated one record, LevelDB would also lose a record written after it. */
   private turn: Promise<void> = Promise.resolve()
   /** A write has failed, so LevelDB has to be opened again before it can write. */
   private isTorn = false
@@ -87,10 +82,7 @@ class LevelEngine implements Engine {
     }
   }
 
-  /**
-   * A batch can be repeated after a failed write, because it sets values. It does not matter which part of it had
-   * reached the disk.
-   */
+  /** Batches are idempotent, so a failed write can be retried however much of it reached the disk. */
   write(operations: readonly Operation[]): Promise<void> {
     return this.inTurn(async (database) => {
       await database.batch([...operations], { sync: true })

@@ -39,8 +39,8 @@ interface FolderVisitor {
 
 /**
  * Reads every live file. Must not run while another process has the folder open.
- * @param onDamage receives each damage, with file and place. The sound data after it is visited all the same. When the
- * manifest cannot be read, the live files are unknown, and all files are read.
+ * @param onDamage receives each corruption, with file and position. Intact data after it is still visited. If the manifest is unreadable,
+ * the live files are unknown and all files are read.
  */
 export async function readFolder(path: string, onDamage: OnDamage, visitor?: FolderVisitor): Promise<void> {
   const manifest = await readCurrentManifest(path, onDamage)

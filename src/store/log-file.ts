@@ -57,7 +57,7 @@ export function readLogFile(file: Buffer): LogContents {
   return { batches, damage: undefined }
 }
 
-/** The sound record at `at`, if there is one. */
+/** The valid record at offset `at`, if there is one. */
 function recordAt(file: Buffer, at: number): LogRecord | undefined {
   const blockEnd = Math.min(file.length, at - (at % BLOCK_BYTES) + BLOCK_BYTES)
   if (at + HEADER_BYTES > blockEnd) return undefined

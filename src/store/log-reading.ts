@@ -1,9 +1,8 @@
 /**
- * Reads the Raft log in order and compares it with the ledger. It finds and names a damaged run, a hole, a tail that
- * was lost under a later batch, and a replaced suffix that came back.
+ * Reads the Raft log in order and compares it with the ledger. Reports damaged runs (records of consecutive entries), gaps, a tail lost
+ * although a later batch survived, and a replaced suffix that reappeared.
  *
- * Runs that end at or before the base have no meaning any more, and some of them may still be on the disk. They are
- * skipped.
+ * Runs that end at or before the base are obsolete. Any that are still on disk are skipped.
  */
 import { type CodedError, type LogIndex, logIndex } from '../base/index.ts'
 import type { Entry, HardState } from '../raft/index.ts'
@@ -20,7 +19,7 @@ interface LogParts {
   readonly appliedIndex: number
 }
 
-/** Finds contradictions between parts that are each sound. */
+/** Checks that the log base, last index, commit index and applied index are consistent with each other. */
 export function checkParts(path: string, parts: LogParts, onDamage: OnDamage): void {
   const { base, hardState, lastIndex, appliedIndex } = parts
   const commits = hardState?.commitIndex ?? 0
@@ -35,17 +34,17 @@ export function checkParts(path: string, parts: LogParts, onDamage: OnDamage): v
     onDamage(corrupt(path, `entry ${commits} was committed, but the log ends at entry ${lastIndex}`))
 }
 
-/** Entries that lie in one record: those from `first` on that come before the next run. */
+/** Consecutive entries stored in one record, from `first` up to the start of the next run. */
 export interface Run {
   readonly first: number
-  /** The check of the previous run. */
+  /** The checksum of the previous run. */
   readonly previous: number
   readonly check: number
 }
 
 interface LogReading {
   readonly base: StoredBase
-  /** The fingerprint in the ledger: the last index, and the check of the last run. */
+  /** The fingerprint in the ledger: the last index, and the checksum of the last run. */
   readonly expected: Fingerprint | undefined
   /** Called before the entries of a run. */
   readonly visitRun: (run: Run) => void
@@ -82,7 +81,7 @@ class LogWalk {
   private readonly path: string
   private readonly reading: LogReading
   private last: number
-  /** The check of the run that ends at `last`; `undefined` when that run is damaged. */
+  /** The checksum of the run that ends at `last`; `undefined` when that run is damaged. */
   private link: number | undefined
 
   constructor(path: string, reading: LogReading) {
@@ -96,7 +95,7 @@ class LogWalk {
   pass(run: RawRun, end: number | undefined): void {
     const { base, expected, onDamage, visitObsolete } = this.reading
     const { first } = run
-    // No later run cuts the last one off, so it ends where the log ends.
+    // The last run has no successor, so it ends where the log ends.
     const until = end ?? expected?.count ?? first
     if (first <= base.index && until <= base.index) return visitObsolete(first)
     if (expected !== undefined && first > expected.count) return onDamage(beyond(this.path, first))

@@ -18,7 +18,7 @@ import { type CheckedRecord, corrupt, decodePayload, RecordDraft, type SealedRec
 
 type EntryKind = Entry['kind']
 
-/** `check` is the check to which the run with the next entry links. It is 0 when a snapshot has replaced the log. */
+/** `check` is the checksum that the first run after the base links to; 0 when a snapshot has replaced the log. */
 export interface StoredBase extends LogBase {
   readonly check: number
 }
@@ -32,7 +32,7 @@ export const NEVER_COMPACTED: StoredBase = {
 
 const count = z.int().nonnegative()
 
-/** The entry of format 1. `previous` is the check of the entry before it; 0 for the first. */
+/** An entry in format 1. `previous` is the checksum of the preceding entry; 0 for the first. */
 const firstEntrySchema = z.strictObject({
   previous: count,
   term: count.transform(term),
@@ -42,7 +42,7 @@ const firstEntrySchema = z.strictObject({
 
 const hardStateSchema = z.strictObject({
   term: count.transform(term),
-  // This program wrote the peer id itself, and checked it when it received it.
+  // The cast is safe: the peer id was validated before it was stored.
   vote: z.optional(z.string().transform((id) => id as PeerId)),
   commitIndex: count.transform(logIndex),
   votesFrom: z.optional(count.transform(logIndex)),
@@ -56,17 +56,14 @@ const baseSchema = z.strictObject({
 })
 
 const KINDS = ['empty', 'command', 'configuration'] as const satisfies readonly EntryKind[]
-/** A run begins with the check of the previous one. */
+/** A run begins with the checksum of the previous run. */
 const CHECK_BYTES = 4
 /** Each entry begins with: term (8) · kind (1) … */
 const FIELDS_BYTES = 9
 /** … · length of the data (4) · data. */
 const ENTRY_BYTES = FIELDS_BYTES + 4
 
-/**
- * Seals consecutive entries as one record. The fields are written without CBOR, because they are most of the bytes that
- * a voter ever writes.
- */
+/** Encodes consecutive entries as one checksummed record. CBOR is avoided because entries make up most of what a voter writes. */
 export function sealRun(entries: readonly Entry[], previous: number): SealedRecord {
   let bytesInAll = CHECK_BYTES
   for (const { data } of entries) bytesInAll += ENTRY_BYTES + data.length

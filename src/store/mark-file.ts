@@ -35,10 +35,7 @@ interface MarkContents {
   readonly damage: readonly string[]
 }
 
-/**
- * The mark of the database in the folder `path` lies beside that folder, so that damage or an old copy of one does not
- * affect the other.
- */
+/** The mark file is kept next to the database folder, so that damaging or restoring one does not affect the other. */
 export const markPath = (path: string): string => `${path}.mark`
 
 /** @returns `undefined` when there is no such file. @throws CodedError `store.corrupt` when it cannot be read. */
@@ -205,7 +202,7 @@ export class MarkFile implements HighWaterMark {
   }
 }
 
-/** Makes the names in a folder durable. */
+/** Fsyncs a folder, which makes its directory entries durable. */
 export async function syncFolder(path: string): Promise<void> {
   const folder = await open(path, 'r')
   try {

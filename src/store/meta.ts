@@ -1,7 +1,7 @@
 import type { BatchWriter } from './batch-writer.ts'
 import type { RecordSet } from './record-set.ts'
 
-/** Small named values of this node, such as its incarnation and its address table. All of them are held in memory. */
+/** Small named values of this node, such as its incarnation number and its address table. All are held in memory. */
 export interface MetaStore {
   /** The value of the last `put` that resolved. */
   get(key: string): Uint8Array | undefined
@@ -9,7 +9,7 @@ export interface MetaStore {
   put(key: string, value: Uint8Array): Promise<void>
 }
 
-/** For values that come and go. */
+/** A `MetaStore` whose values can also be listed and removed. */
 export interface ListedMetaStore extends MetaStore {
   /** The values whose keys begin with the prefix. */
   list(prefix: string): readonly Uint8Array[]

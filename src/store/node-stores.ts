@@ -53,9 +53,7 @@ interface SnapshotWrite {
   readonly records: ReadonlyMap<string, Uint8Array>
 }
 
-/**
- * The return of a node that has forgotten votes or entries. While it is pending, nothing can be appended to the log.
- */
+/** The rejoin of a node whose store has lost votes or entries. While it is pending, nothing can be appended to the log. */
 interface Rejoin {
   /** `undefined` when nothing is pending. */
   readonly reason: RejoinReason | undefined
@@ -67,9 +65,9 @@ interface Rejoin {
    */
   begin(): Promise<void>
   /**
-   * Called when the group has removed this node from its configuration. One synced batch writes the hard state, in
-   * which `votesFrom` says when the node may vote again, replaces the log by `base`, and ends the wait.
-   * @param base the records of the state machine up to it are already written.
+   * Completes the rejoin once the group has removed this node from its configuration. One synced batch writes the hard state (`votesFrom`
+   * says when the node may vote again), replaces the log by `base`, and clears the marker.
+   * @param base the state machine's records must already be written up to it.
    * @throws CodedError `store.write_failed`
    */
   done(hardState: HardState, base: LogBase): Promise<void>
@@ -77,8 +75,8 @@ interface Rejoin {
 
 export interface OpenOptions {
   /**
-   * Creates the store when there is none: for `init` and `join`. A node that starts passes `false`, so that an emptied
-   * folder is an error and not a new beginning. A voter that forgot its vote would vote again.
+   * Creates the store if it is missing, for `init` and `join`. A normal start passes `false` so that an emptied folder is an error: a
+   * voter that lost its vote could vote twice.
    */
   readonly create: boolean
   /** Receives an error for output that could not be read, kept or removed. */
@@ -126,7 +124,7 @@ export async function openLogs(
   space: DiskBudget,
   onProblem: OpenOptions['onProblem'],
 ): Promise<Ends<SegmentedLogs>> {
-  // The submitter's output is kept for later reading and gives way first. The worker's output still has to be sent.
+  // The submitter's output is kept only for later reading, so it is evicted first. The worker's output still has to be sent.
   const submitter = await SegmentedLogs.open({ files: files.submitter, space, onProblem })
   const worker = await SegmentedLogs.open({ files: files.worker, space, onProblem })
   return { submitter, worker }

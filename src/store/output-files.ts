@@ -13,7 +13,7 @@ export interface OutputFile {
 
 /** Writing calls throw CodedError `store.write_failed`, reading ones `store.unreadable`. */
 export interface OutputFiles {
-  /** Names the place in errors. */
+  /** The location shown in error messages. */
   readonly path: string
   /** Sorted by the time of the last write, the newest last. */
   list(): Promise<readonly OutputFile[]>
@@ -45,7 +45,7 @@ interface Handle {
 /** The folder is created with its first file. The `LIMITS.outputOpenFilesMax` most recently used files stay open. */
 export class OutputFolder implements OutputFiles {
   readonly path: string
-  /** Sorted by the last use, the longest unused first. */
+  /** Least recently used first. */
   private readonly handles = new Map<string, Handle>()
   /** New files whose names may be lost in a crash, because the folder was not synced since. */
   private readonly unnamed = new Set<string>()
@@ -80,7 +80,7 @@ export class OutputFolder implements OutputFiles {
 
   async write(name: string, position: number, parts: readonly Uint8Array[]): Promise<void> {
     await this.writing(name, async () => {
-      // When both run at the same time, they share one commit of the file system's journal.
+      // Running the folder sync and the file write concurrently lets them share one file system journal commit.
       const named = this.unnamed.has(name) ? this.syncNames() : undefined
       const written = this.use(name, 'r+', async (file) => {
         if (parts.length === 0) return

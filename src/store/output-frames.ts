@@ -24,7 +24,7 @@ export interface Printed {
   readonly chunk: Uint8Array
 }
 
-/** Returns headers and chunks in turn, ready to be written, without copying the output. */
+/** Returns each frame header followed by its chunks, ready to write, without copying the output. */
 export function encodeFrames(printed: readonly Printed[]): readonly Uint8Array[] {
   const parts: Uint8Array[] = []
   let frame: { stream: OutputPiece['stream']; chunks: Uint8Array[]; bytes: number } | undefined

@@ -19,7 +19,7 @@ import { encodeFrames, type Printed } from './output-frames.ts'
 import { type Segment, SegmentReader } from './segment-reader.ts'
 
 export interface OutputBounds {
-  /** The newest output of one log, which is always kept. */
+  /** How many of the newest bytes each log keeps. */
   readonly logBytesMax: number
   /** The size of the files of all logs together. */
   readonly logsBytesMax: number
@@ -41,7 +41,7 @@ interface SegmentedLogInit {
   readonly onProblem: (error: unknown) => void
 }
 
-/** Output, or a number of bytes of it that will never arrive. */
+/** A chunk of output, or a gap of `missing` bytes that will never arrive. */
 type Next = Printed | { readonly missing: number }
 
 type Waiting = Next & { readonly settle: PromiseWithResolvers<boolean> }
@@ -58,7 +58,7 @@ export class SegmentedLog implements OutputLog {
   private readonly waiting: Waiting[] = []
   private waitingBytes = 0
   private draining: Promise<void> | undefined
-  /** The newest segment may have other bytes after its sound ones. */
+  /** The newest segment may have garbage after its last valid frame. */
   private isTorn = false
   private isFailing = false
   private isRemoved = false
@@ -145,7 +145,7 @@ export class SegmentedLog implements OutputLog {
     await this.ready()
     return await this.exclusively(async () => {
       if (this.segments.length !== 1 || this.segments[0]?.bytes === 0) return 0
-      // The disk may be too full for an empty file. Then the space matters more than the offset.
+      // If the disk is too full even for an empty file, freeing space matters more than preserving the offset.
       await this.addSegment()
         .then(({ name }) => this.init.files.write(name, 0, []))
         .catch(() => undefined)
@@ -182,7 +182,7 @@ export class SegmentedLog implements OutputLog {
     // Chunks that are appended in the same turn of the event loop go into the same write.
     await Promise.resolve()
     while (this.waiting.length > 0) {
-      // This runs outside `exclusively`, because making space may remove output of this log, which needs its turn.
+      // Must run outside `exclusively`: freeing space may evict output of this log, which takes the same lock.
       const hasSpace = await this.init.makeSpace()
       await this.exclusively(() => this.writeGroup(hasSpace))
     }

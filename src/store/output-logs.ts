@@ -125,7 +125,7 @@ export class SegmentedLogs implements OutputLogs {
     return log
   }
 
-  /** Counts the bytes of a log. A log that has grown is the newest one now. */
+  /** Updates the total size, and marks a log that has grown as the most recently written. */
   private grown(key: string, log: SegmentedLog, bytes: number): void {
     this.bytes += bytes
     if (bytes <= 0) return
@@ -145,10 +145,7 @@ export class SegmentedLogs implements OutputLogs {
     while (this.bytes > this.bounds.logsBytesMax) if ((await this.free()) === 0) return
   }
 
-  /**
-   * Removes the oldest output of the log with the oldest last write.
-   * @returns the number of bytes; 0 when no log has any
-   */
+  /** Evicts the oldest output of the least recently written log. @returns the bytes freed; 0 when all logs are empty */
   private async free(): Promise<number> {
     for (const log of [...this.logs.values()]) {
       const freed = await log.free()

@@ -29,7 +29,7 @@ interface RaftLogInit {
   readonly ledger: Ledger
   /** The applied index of the state machine's records, including deferred changes. */
   readonly appliedIndex: () => LogIndex
-  /** While this returns true, the node may promise nothing, so nothing may be appended. */
+  /** True while a rejoin is pending. The node must not vote or acknowledge entries then, so appends are forbidden. */
   readonly isBarred: () => boolean
 }
 
@@ -58,9 +58,7 @@ export class RaftLog implements LogStore {
   private last = 0
   /** The lowest index under which a run may still be stored. */
   private lowest = 1
-  /**
-   * The entries that opening read. They are kept for the first `load`, unless a change makes them out of date before.
-   */
+  /** The entries read by `open`, cached until the first `load` or change. */
   private opened: Entry[] | undefined = []
   private isAppending = false
 
@@ -114,7 +112,7 @@ export class RaftLog implements LogStore {
     })
   }
 
-  /** Replaces the whole log by `base`, the place of a snapshot. */
+  /** Replaces the whole log by `base`, the position of a snapshot. */
   restart(hardState: HardState, base: LogBase): Change {
     assert(base.index >= this.base.index, 'a snapshot does not go back behind a compaction')
     const moved = this.moveBase({ ...base, check: EMPTY.digest })
@@ -132,7 +130,7 @@ export class RaftLog implements LogStore {
     return { operations, accept, written: () => this.discardTo(base.index) }
   }
 
-  /** The change of the records for an append. */
+  /** Builds the store change for an append. */
   change({ hardState, entries }: LogWrite): Change {
     const suffix = this.replaceSuffix(entries)
     const accept = () => {
@@ -199,7 +197,7 @@ export class RaftLog implements LogStore {
     if (first === undefined) return { kept: this.runs.length, runs: [], operations: [] }
     assert(first > this.base.index, 'what was compacted is not replaced')
     assert(first <= this.last + 1, 'an append leaves no hole')
-    // When the log begins anew after the base, a run that began before the base has no entry left.
+    // If the append starts right after the base, no existing run keeps any entry, even one that began before the base.
     const kept = first === this.base.index + 1 ? 0 : this.runsBefore(first)
     const replaced = new Set(this.runs.slice(kept).map((run) => run.first))
     let previous = this.runs[kept - 1]?.check ?? this.base.check

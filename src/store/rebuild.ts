@@ -75,7 +75,7 @@ async function salvage(path: string, lost: string[]): Promise<Kept> {
   }
 }
 
-/** Fills an empty engine with what was kept. */
+/** Fills an empty engine with the salvaged records. */
 export async function rebuildOn(
   engine: Engine,
   { meta, submitterJournal, workerJournal }: Kept,

@@ -22,15 +22,10 @@ export interface NamedChange {
 export class RecordSet {
   private readonly engine: Engine
   private readonly section: NamedSection
-  /**
-   * The mixed check of each record, which has to be taken out of the digest when the record changes. Costs 8 bytes and
-   * the name for each record.
-   */
+  /** The mixed checksum of each record, needed to remove it from the digest when the record changes. Costs 8 bytes plus the name per record. */
   private readonly marks = new Map<string, number>()
   private digest = 0
-  /**
-   * The records that opening read. They are kept for the first `load`, unless a change makes them out of date before.
-   */
+  /** The records read by `open`, cached until the first `load` or change. */
   private opened: Map<string, Uint8Array> | undefined = new Map()
 
   private constructor(engine: Engine, section: NamedSection) {
@@ -66,7 +61,6 @@ export class RecordSet {
     return records
   }
 
-  /** The operations that make `changes`. */
   change(changes: readonly NamedChange[]): Change {
     const operations: Operation[] = []
     const marks: (number | undefined)[] = []

@@ -19,9 +19,7 @@ const RECORD_VERSION_MAX = 3
 const HEADER_BYTES = 5
 
 export interface CheckedRecord {
-  /**
-   * The record's check value. The log chains its runs with it, and the fingerprint of a section is computed from it.
-   */
+  /** The record's checksum. It chains the runs of the log and goes into the fingerprint of the section. */
   readonly check: number
   readonly version: RecordVersion
   readonly payload: Uint8Array
@@ -54,7 +52,7 @@ export class RecordDraft {
   }
 }
 
-/** Seals a payload that is CBOR or has a format of its owner. */
+/** Wraps a payload, in CBOR or the caller's own format, in a checksummed record. */
 export function seal(key: Uint8Array, payload: Uint8Array): SealedRecord {
   const draft = new RecordDraft(key.length, payload.length)
   draft.bytes.set(key)
@@ -63,9 +61,8 @@ export function seal(key: Uint8Array, payload: Uint8Array): SealedRecord {
 }
 
 /**
- * @param path, what name the place in the error.
- * @throws CodedError `store.corrupt` when the check does not fit, `store.version` when a newer program wrote the
- * record.
+ * @param path, what identify the record in errors.
+ * @throws CodedError `store.corrupt` on a checksum mismatch, `store.version` when a newer program wrote the record.
  */
 export function unseal(path: string, what: string, key: Uint8Array, value: Uint8Array): CheckedRecord {
   if (value.length < HEADER_BYTES) throw corrupt(path, what)
@@ -94,7 +91,7 @@ export function decodePayload<Schema extends z.ZodType>(
   }
 }
 
-/** Handles a damage. Opening a store throws it; a check of the store collects it and continues. */
+/** Called for each corruption found. Opening a store throws the error; checking a store collects it and continues. */
 export type OnDamage = (damage: CodedError) => void
 
 export const refuse: OnDamage = (damage) => {

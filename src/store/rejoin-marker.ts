@@ -4,8 +4,8 @@ import type { Ledger } from './ledger.ts'
 import { RecordSet } from './record-set.ts'
 
 /**
- * Why the group must take a node back before the node may take part. `lost`: its store was created anew (`rebuild.ts`).
- * `older`: its store is sound, but older than what its peers remember of the node (ADR 0027).
+ * Why a node must rejoin the Raft group. `lost`: its store was rebuilt (`rebuild.ts`). `older`: its store is intact, but behind what the
+ * node had reported to its peers (ADR 0027).
  */
 export type RejoinReason = 'lost' | 'older'
 

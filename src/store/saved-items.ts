@@ -3,9 +3,9 @@ import { conform, decode, type Logger, toCodedError } from '../base/index.ts'
 import type { MetaStore } from './meta.ts'
 
 /**
- * Loads a list that an earlier incarnation of this node saved. Items that cannot be read are left out and logged: another
- * version may have written them. (The store finds damage of the disk earlier.)
- * @param what names one item.
+ * Loads a list that this node saved before a restart. Unreadable items are logged and skipped, since another version may have written
+ * them. (The store detects disk damage earlier.)
+ * @param what describes one item in the log message.
  */
 export function savedItems<Item extends z.ZodType>(
   meta: MetaStore,

@@ -4,7 +4,7 @@ import { nameOf, PREFIX, type Section } from './keyspace.ts'
 import type { Fingerprint } from './ledger.ts'
 import { type CheckedRecord, corrupt, guarded, type OnDamage, unseal } from './record.ts'
 
-/** The name of one record of a section in an error. */
+/** What error messages call a record of each section. */
 const NOUNS: Readonly<Record<Exclude<Section, 'entries'>, string>> = {
   hardState: 'hard state',
   base: 'base of the log',

@@ -12,19 +12,19 @@ export interface Segment {
   bytes: number
 }
 
-/** How many places are remembered at which readers stopped. */
+/** How many read positions are cached. */
 const PLACES_KEPT = 8
 
 export class SegmentReader {
   private readonly files: OutputFiles
-  /** The places of frames at which readers stopped, by the offset of the output. */
+  /** The file positions at which recent reads stopped, keyed by output offset. */
   private readonly places = new Map<number, { readonly segment: Segment; readonly at: number }>()
 
   constructor(files: OutputFiles) {
     this.files = files
   }
 
-  /** Measures the sound part of the file, and the output in it. @throws CodedError `store.unreadable` */
+  /** Measures the valid prefix of the file and the output that it holds. @throws CodedError `store.unreadable` */
   async measure({ name }: Segment): Promise<{ readonly fileBytes: number; readonly outputBytes: number }> {
     let fileBytes = 0
     let outputBytes = 0

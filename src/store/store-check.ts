@@ -29,9 +29,9 @@ export interface StoreReport {
   readonly appliedIndex: LogIndex
   /** The number of sound records. */
   readonly records: Readonly<Record<'state' | 'submitterJournal' | 'workerJournal' | 'meta', number>>
-  /** The store was rebuilt, and the group has not taken the node back yet. */
+  /** The store was rebuilt, and the node has not rejoined the Raft group yet. */
   readonly isRejoining: boolean
-  /** Every damage as text; empty when the store is sound. */
+  /** A description of each corruption; empty when the store is intact. */
   readonly damage: readonly string[]
 }
 
@@ -170,7 +170,7 @@ function configurationIn(bytes: Uint8Array | undefined): Partial<LogReport> {
   try {
     return bytes === undefined ? {} : { configuration: decodeConfiguration(bytes) }
   } catch (thrown) {
-    // The record itself is sound, so the core judges its contents when the node starts.
+    // The checksum is valid, so this is not store damage. The Raft core validates the contents when the node starts.
     if (thrown instanceof CodedError) return {}
     throw thrown
   }

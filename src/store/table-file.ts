@@ -17,7 +17,7 @@ const FOOTER_BYTES = 48
 const MAGIC = 0xdb47_7524_8b80_fb57n
 const TRAILER_BYTES = 5
 
-/** The place of a block's contents, without the trailer. */
+/** The offset and size of a block's contents, without the trailer. */
 interface Handle {
   readonly offset: number
   readonly size: number
@@ -25,7 +25,7 @@ interface Handle {
 
 interface TableContents {
   readonly damage: readonly string[]
-  /** The data blocks that are whole. */
+  /** The data blocks with a valid checksum. */
   readonly blocks: readonly Buffer[]
 }
 
@@ -50,7 +50,7 @@ function unreadable(what: string): TableContents {
   return { damage: [what], blocks: [] }
 }
 
-/** Names each block that is not whole or does not begin where the previous one ended. */
+/** Lists each block that fails its checksum or does not begin where the previous one ended. */
 function damagedBlocks(
   bodyBytes: number,
   handles: readonly Handle[],
@@ -76,7 +76,7 @@ function isWhole(body: Buffer, { offset, size }: Handle): boolean {
   return body.readUInt32LE(crcAt) === maskedCrc32c(body.subarray(offset, crcAt))
 }
 
-/** The handles that a block holds as values; `undefined` when the block is not whole or cannot be read. */
+/** The handles that a block holds as values; `undefined` if the block fails its checksum or cannot be parsed. */
 function handlesIn(body: Buffer, block: Handle): readonly Handle[] | undefined {
   const entries = isWhole(body, block) ? readBlock(contentsOf(body, block)) : undefined
   const handles: Handle[] = []

@@ -12,19 +12,13 @@ interface Loss {
   readonly detail: string
 }
 
-/**
- * The loss of a worker or of its lease, as this node reports it. If this machine has just slept, the reason is
- * `machine_slept`.
- */
+/** Reports the loss of a worker or lease as `machine_slept` if this machine has just slept; otherwise returns it unchanged. */
 export function lossSeen(loss: Loss, { sleptMs }: TaskTime): Loss {
   if (sleptMs === undefined) return loss
   return { reason: 'machine_slept', detail: `${sleptText('this machine', sleptMs)}: ${loss.detail}` }
 }
 
-/**
- * Names the machine whose sleep ended an attempt, and for how long it slept. `undefined` when no sleep was involved.
- * @param worker its name for people.
- */
+/** Says which machine's sleep ended an attempt, and how long it lasted; `undefined` if none slept. @param worker its display name. */
 export function sleepBehind({ cause, sleptMs }: Outcome, worker: string, now: TaskTime): string | undefined {
   if (cause !== 'lease-lost' && cause !== 'submitter-lost') return undefined
   if (sleptMs !== undefined) return sleptText(worker, sleptMs)

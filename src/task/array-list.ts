@@ -14,7 +14,7 @@ const INLINE_RANGES_MAX = 64
 const hasLongList = ({ array }: TaskRecord): boolean =>
   array !== undefined && (array.lines !== undefined || array.indices.length > INLINE_RANGES_MAX)
 
-/** @param isFirst whether this run of the node has not written the task yet. */
+/** @param isFirst whether this is the first write of the task since the node started. */
 export function rowsOf(record: TaskRecord, isFirst: boolean): readonly JournalWrite[] {
   const { taskId, array } = record
   if (array === undefined || !hasLongList(record)) return [{ key: taskId, value: encodeTaskRecord(record) }]

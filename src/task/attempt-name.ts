@@ -35,6 +35,6 @@ export const attemptFields = (idempotencyKey: string, { leaseId, serial }: Attem
   ...(serial === undefined ? {} : { attempt_serial: serial }),
 })
 
-/** The fields for an answer to `message`. */
+/** Copies the fields that identify the attempt, for a reply to `message`. */
 export const sameAttempt = (message: AttemptFields): AttemptFields =>
   attemptFields(message.idempotency_key, attemptNameIn(message))

@@ -44,7 +44,7 @@ export class AttemptOutcome {
   take(result: Result): boolean {
     const { recorder, attempt } = this.parts
     const { outcome } = result
-    // The worker of a member cancels it when another member is gone.
+    // A rank of a group is also cancelled by its own worker when another rank is lost.
     const mayBeCancelled =
       recorder.record.cancelRequested || isMember(recorder.record.work) || outcome.isCancelledHere === true
     // A cancel because of a stale lease ends only the attempt, not the task.
@@ -64,7 +64,7 @@ export class AttemptOutcome {
     return true
   }
 
-  /** The message may itself have waited in a connection to a machine that slept, so the known start counts as well. */
+  /** How long ago a late-reported attempt ended. The message may itself have been delayed by a sleep, so the recorded start is used too. */
   private ageOf({ ended_ago_ms: toldMs = 0, outcome: { ranMs } }: Result): number | undefined {
     const { recorder, attempt } = this.parts
     const start = attempt.current.started
@@ -79,7 +79,7 @@ export class AttemptOutcome {
 
   private complete(outcome: Outcome, agoMs: number | undefined): void {
     const { recorder, attempt, fallback } = this.parts
-    // The worker was taken for lost, but nothing was interrupted.
+    // The worker was presumed lost, but the attempt ran uninterrupted, so restore its original reason.
     if (fallback.isWaiting) recorder.update({ reason: attempt.reason })
     if (this.beginsRetry(outcome)) return
     const isOutdated =
@@ -124,7 +124,7 @@ export class AttemptOutcome {
     return true
   }
 
-  /** The worker takes the outcome for final, and leaves a lease that it has not renewed to this node. */
+  /** The worker considers the outcome final and does not release a lease that it never renewed, so this node takes the lease back. */
   private placeAgain(outcome: Outcome, detail: string): void {
     const { recorder, attempt, place } = this.parts
     attempt.change({ outcome })
@@ -140,7 +140,7 @@ export class AttemptOutcome {
     this.recordHowItEnded(outcome)
     const isAfterSleep = this.sleepBehind(outcome) !== undefined
     recorder.update(countStop(recorder.record, outcome, isAfterSleep))
-    // Its files or its image were still on their way, so no machine has done anything yet.
+    // The task's files or image were still being transferred, so the command has not started.
     const { work, demand } = recorder.record
     const isUnbegun =
       (filesOf(work) ?? demand.resources?.image) !== undefined && !attempt.current.started && outcome.quiet
@@ -158,11 +158,11 @@ export class AttemptOutcome {
     // A restarted worker may have started the command without a trace in its journal.
     if (!started && quiet && cause !== 'worker-restarted' && cause !== 'guardian-lost')
       attempt.change({ isUnbegun: true })
-    // Only a revocation takes the lease from an attempt that was bound by its offer.
+    // An attempt that was bound from its offer on can lose its lease only through revocation.
     if (started && cause === 'lease-lost' && bound === 'named_node') attempt.change({ isRevoked: true })
   }
 
-  /** No lease ends what is left of a bound attempt, so no other attempt may begin beside it. */
+  /** Ends the task: no lease expiry stops the leftover processes of a bound attempt, so another attempt could overlap with them. */
   private endsUnproven(outcome: Outcome): void {
     const { recorder, attempt } = this.parts
     recorder.update({ outcome })
@@ -180,8 +180,7 @@ export class AttemptOutcome {
     const detail = this.hadToStop(outcome)
     // This holds for a cancelled task too: no end is reported while something may still execute.
     if (!outcome.quiet) return fallback.begin('local_execution_ended', detail)
-    // A lease that was renewed too late, or a guardian that was killed, says nothing about the task or the program that
-    // waits for it.
+    // A late lease renewal or a killed guardian is not the fault of the task or its client, so the task may run again.
     const isAccident = outcome.cause === 'lease-lost' || outcome.cause === 'guardian-lost'
     if (attached && isAccident && mayGoOn) return fallback.begin('local_execution_ended', detail)
     if (!attached && mayGoOn) return place({ detail })

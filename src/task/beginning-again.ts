@@ -8,7 +8,7 @@ import type { EndCause, Outcome } from './messages.ts'
 import type { TaskRecord } from './task-record.ts'
 import { filesOf, isForNow, isMember } from './work.ts'
 
-/** Causes that neither a person nor the task itself brought about. */
+/** End causes that come from the mesh, not from a user or the task itself. */
 const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
   'lease-lost',
   'submitter-lost',
@@ -17,7 +17,7 @@ const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
   'files-missing',
 ])
 
-/** They are about one machine's engine, images or network, and nothing of the command has run. */
+/** Errors specific to one machine's container engine, images or network. The command has not started. */
 const CONTAINER_PROBLEMS: ReadonlySet<string | undefined> = new Set([
   'container.no_engine',
   'container.engine_failed',
@@ -42,36 +42,31 @@ export function mayBeginAgain(record: TaskRecord): boolean {
 export const waitsForItsMachine = ({ mayBind, attached, on, work }: TaskRecord): boolean =>
   mayBind === true && !attached && on !== undefined && !isForNow(work)
 
-/** The machine was lost or restarted, and no person has ended the work. */
+/** Reasons that mean the machine was lost or restarted, as opposed to a user stopping the task. */
 const LOSSES: ReadonlySet<Reason | undefined> = new Set(['worker_lost', 'machine_slept', 'lease_expired'])
 
 /** Whether the worker itself has reported that a restart or shutdown ended the attempt. */
 export const wasRestarted = ({ attempt }: TaskRecord): boolean =>
   attempt?.outcome?.cause === 'worker-restarted' || attempt?.outcome?.cause === 'node-stopping'
 
-/** Whether a task that names its machine begins there again. A command that has run is repeated only if its user is prepared for that. */
+/** Whether a task pinned to a machine restarts there after a loss. A command that has started is rerun only with retries or a checkpoint. */
 export function returnsToItsMachine(record: TaskRecord): boolean {
   const { attempt, reason, retries, work } = record
   if (!waitsForItsMachine(record) || !LOSSES.has(reason) || attempt?.isRevoked === true) return false
   return attempt?.isUnbegun === true || retries !== undefined || filesOf(work)?.checkpoint !== undefined
 }
 
-/**
- * Counts how an attempt ended.
- * @param isAfterSleep one of its machines slept.
- * @returns the changed fields of the record.
- */
+/** Adds the end cause to `stops` if the mesh caused it. @param isAfterSleep the worker or the submitter slept. @returns the changed fields. */
 export function countStop(
   { stops }: TaskRecord,
   { cause, quiet }: Outcome,
   isAfterSleep: boolean,
 ): Pick<TaskRecord, 'stops'> {
-  // An end that is not proven terminated may be reported a second time, and a laptop may sleep every night during a long
-  // task: neither counts.
+  // Not counted: an end without proof of termination, which may be reported twice, and a sleep, which may happen every night.
   return { stops: quiet && !isAfterSleep && BY_THE_MESH.has(cause) ? [...stops, cause] : stops }
 }
 
-/** The text for people that follows the reason of the last end. It is empty while the task may begin again. */
+/** A suffix for the error text that says why the task is not restarted. Empty while it may still restart. */
 export function whyNotAgain({ stops, inputRead = 0 }: TaskRecord, { cause }: Outcome): string {
   if (inputRead > 0) return '; it had read input, which cannot be repeated, and does not begin again'
   if (!isTooOften(stops, cause)) return ''

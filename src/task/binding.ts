@@ -23,7 +23,7 @@ export type BindCause = keyof typeof BIND_CAUSES
 
 interface VoterFacts {
   readonly isThere: boolean
-  /** It has a battery, or is a workstation. */
+  /** The voter may go to sleep: it has a battery or is a workstation. */
   readonly sleeps: boolean
   readonly isWorker: boolean
 }
@@ -65,7 +65,7 @@ function riskOfVoters(voters: readonly VoterFacts[]): BindCause | undefined {
   return isMajority(there.length - 1) ? undefined : 'no_spare_voter'
 }
 
-/** What an offer says about binding. `cause` is absent while the attempt may only be bound later. */
+/** The binding state in an offer. `cause` is absent if the attempt is not bound yet but may be later. */
 export interface Binding {
   readonly cause: BindCause | undefined
 }

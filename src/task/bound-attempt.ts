@@ -1,7 +1,7 @@
 /**
- * The submitter's side of a detached attempt that is bound, or may become so (`binding.ts`). No clock and no authority
- * can tell that a bound attempt is over, so the task waits for its worker however long that is out of reach. The promise
- * is given up only by a person: with `cancel --force`, a deadline, a forced revocation or an expulsion.
+ * The submitter's side of a detached attempt that is or may become bound (`binding.ts`). Neither a timeout nor the authority can prove
+ * that a bound attempt has ended, so the task waits indefinitely for an unreachable worker. Only a user can end the wait: with `cancel
+ * --force`, a deadline, a forced revocation or an expulsion.
  */
 import { LIMITS, type Reason, unixMs } from '../base/index.ts'
 import { momentText } from '../base/values/index.ts'
@@ -16,7 +16,7 @@ export class BoundAttempt {
   private readonly recorder: TaskRecorder
   private readonly attempt: NewestAttempt
   private readonly fallback: FallbackWait
-  /** The boot clock at which this node, awake, began to wait for the worker of a task whose deadline has passed. */
+  /** When (boot clock) this node began to wait for the unreachable worker of an overdue task. Reset if this node sleeps. */
   private overdueSince: number | undefined
   /** The number of the attempt whose worker could not renew its lease. The next review binds it. */
   private unrenewed: number | undefined
@@ -27,7 +27,7 @@ export class BoundAttempt {
     this.fallback = fallback
   }
 
-  /** Makes the promise. It is on disk before the worker hears of it. */
+  /** Binds the attempt. The binding is persisted before the worker is notified. */
   bind(cause: BindCause): void {
     const { canBind, bound, nodeId } = this.attempt.current
     if (canBind !== true || bound !== undefined || !this.attempt.mayExecute) return
@@ -70,14 +70,14 @@ export class BoundAttempt {
     this.endWhenOverdue()
   }
 
-  /** Ends the task without proof that nothing of it runs. Its worker ends it when it is back. */
+  /** Ends the task without proof of termination. The worker stops the command when it reconnects. */
   abandon(state: 'cancelled' | 'failed', reason: Reason, why: string): void {
     const { nodeId } = this.attempt.current
     this.recorder.update({ isAbandoned: true })
     this.recorder.finish(state, { reason, error: `${why}; ${mayRunText(nodeId)}` })
   }
 
-  /** The worker ends the command at the deadline. One that is back soon may still bring a result from before it. */
+  /** The worker enforces the deadline itself. Allow a grace period, in case it reconnects with a result from before the deadline. */
   private endWhenOverdue(): void {
     const { deadlineUnixMs = Number.POSITIVE_INFINITY, cancelRequested } = this.recorder.record
     const { awaySinceUnixMs, nodeId } = this.attempt.current
@@ -93,7 +93,7 @@ export class BoundAttempt {
     else this.abandon('failed', 'timed_out', why)
   }
 
-  /** A worker that hears of its expulsion stops within one lease, so the task waits that long, as one with a lease does. */
+  /** A worker that learns of its expulsion stops within one lease TTL, so the task waits that long, like a leased task. */
   private workerExpelled(): void {
     if (!this.attempt.needsReport) return
     this.attempt.awaitOneLease()

@@ -9,7 +9,7 @@ import { cancelMessage, resultAckMessage } from './submitter-messages.ts'
 import type { DownloadState, EarlierAttempt, TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
-/** Adds the newest attempt to the earlier ones, unless nothing more can come of it. */
+/** Moves the newest attempt to `earlier`, unless it can deliver no more output or files. */
 export function archiveAttempt(recorder: TaskRecorder): void {
   const { attempt, earlier = [] } = recorder.record
   if (attempt?.number === undefined || attempt.isUnbegun === true) return
@@ -68,7 +68,7 @@ export function recordEarlierFiles(recorder: TaskRecorder, number: number, home:
 export const withUnfetchedFiles = ({ earlier = [] }: TaskRecord): readonly EarlierAttempt[] =>
   earlier.filter(({ outcome, home }) => (outcome?.files?.files ?? 0) > 0 && home?.state !== 'home')
 
-/** The task has ended, and nothing proves that all of its processes have. */
+/** Whether a task has ended without proof that all its processes have terminated. */
 export function mayBeRunning({ outcome, isAbandoned, attempt, earlier = [] }: TaskRecord): boolean {
   if (isAbandoned !== true) return outcome?.quiet === false
   return earlier.find(({ number }) => number === attempt?.number)?.outcome?.quiet !== true

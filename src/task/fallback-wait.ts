@@ -1,12 +1,11 @@
 /**
- * The state `fallback` of a submitted task. Its attempt is given up, and the next step waits until no node can execute
- * the attempt any more. The same wait precedes every next step: running at home, failing because the policy says so,
- * and ending because the task was cancelled.
+ * The `fallback` state of a submitted task: its attempt is given up, and the task waits until no node can still execute that attempt.
+ * Only then does it run locally, fail by policy, or end as cancelled.
  *
- * Three things end the wait: a lease for this node, which the authority refuses until the old one has ended; word from
- * the worker or the authority that the attempt is over; and, for an attached task, the end of the span that this node
- * gave its worker. The third needs no authority. The authority proves nothing about a bound attempt, so no lease is
- * asked for until that is over. A detached task runs here without a lease only if it is bound (ADR 0013, ADR 0070).
+ * Three things end the wait: a lease for this node, which the authority refuses until the old lease has ended; a report from the worker
+ * or the authority that the attempt is over; and, for an attached task, the expiry of the lease that this node granted its worker (the
+ * span). The third needs no authority. The authority proves nothing about a bound attempt, so no lease is requested until such an attempt
+ * is over. A detached task runs locally without a lease only if it is bound (ADR 0013, ADR 0070).
  */
 import type { Reason } from '../base/index.ts'
 import { mayBeginAgain, returnsToItsMachine, wasRestarted } from './beginning-again.ts'
@@ -27,7 +26,7 @@ export class FallbackWait {
   /** Whether this wait has asked for a lease. */
   private hasAsked = false
 
-  /** @param placeAnew for a task that this node may not be able to run itself. */
+  /** @param placeAnew runs placement again, for a task that this node may be unable to run itself. */
   constructor(recorder: TaskRecorder, attempt: NewestAttempt, home: Home, placeAnew: () => void) {
     this.recorder = recorder
     this.attempt = attempt
@@ -102,16 +101,13 @@ export class FallbackWait {
     this.requestLease(true)
   }
 
-  /** The driver heard of the expiry as well, and repeats its request for a lease at once. */
+  /** No new request is needed here: the driver also sees the expiry and retries its lease request at once. */
   leaseExpired(): void {
     this.attempt.markTerminated()
     this.endsHere()
   }
 
-  /**
-   * The span of the worker has ended. This may happen before the attempt is given up: after a cancel, this node no longer
-   * answers the worker's renewals.
-   */
+  /** The lease that this node granted the worker has expired. After a cancel this can precede giving up the attempt, because renewals go unanswered. */
   spanOver(): void {
     const isAwaited = this.isWaiting || this.recorder.record.cancelRequested
     if (!isAwaited || !this.attempt.isTerminated) return
@@ -147,7 +143,7 @@ export class FallbackWait {
     const { peer, nodeId, bound, outcome, isReportedLate } = this.attempt.current
     const isRestart = record.mayBind === true && wasRestarted(record)
     const isBack = isRestart && (outcome?.cause === 'worker-restarted' || isReportedLate === true)
-    // The user of a bound task was told that this machine may be off, so the work is not moved here needlessly.
+    // The user of a bound task was told that the submitter may be switched off, so avoid moving the work to the submitter.
     const isPlaced = isPlacedAnew(record, this.home) || (isBack && bound !== undefined && !record.attached)
     if (mayGoOn && fallback === 'local' && !isPlaced) return false
     if (!mayGoOn) this.recorder.finish('failed', { reason, error })
@@ -160,7 +156,7 @@ export class FallbackWait {
     return true
   }
 
-  /** The end of an attached task's span proves nothing about a worker whose clock may have stood still meanwhile. */
+  /** The expiry of the submitter's lease does not prove that an attached task has stopped if the worker's clock may have paused. */
   private failsWithoutProof(): boolean {
     const { attached, reason, error } = this.recorder.record
     const { bound, outcome, isUnbegun, nodeId } = this.attempt.current

@@ -1,4 +1,4 @@
-/** What keeps a task in the queue although a node may have capacity: tasks that it comes after, the pause before a retry, or the members of an array. */
+/** Holds keep a task queued even if a node has capacity: unfinished dependencies, a retry backoff, or an array waiting for its members. */
 import { LIMITS, type Reason, type UnixMs, unixMs } from '../base/index.ts'
 import { durationText } from '../base/values/index.ts'
 import type { Outcome } from './messages.ts'
@@ -32,7 +32,7 @@ export function holdOf({
 const pauseMsBefore = (retry: number): number =>
   Math.min(LIMITS.retryPauseMsMin * 2 ** (retry - 1), LIMITS.retryPauseMsMax)
 
-/** @returns the retries of the task with one more, or `undefined` when the outcome is final. */
+/** @returns the task's retry state with the next retry scheduled, or `undefined` when the outcome is final. */
 export function nextRetry(
   record: TaskRecord,
   { cause, exitCode, quiet, errorCode }: Outcome,
@@ -40,7 +40,7 @@ export function nextRetry(
 ): TaskRecord['retries'] {
   const { retries, attempt, cancelRequested, deadlineUnixMs = Number.POSITIVE_INFINITY } = record
   const mayPass = errorCode === 'container.pull_failed' || errorCode === 'container.engine_failed'
-  // A second execution must not start beside what may be left of the first.
+  // No retry without proof of termination: it could overlap with leftover processes of this attempt.
   if ((cause !== 'exited' && !mayPass) || exitCode === 0 || !quiet || cancelRequested) return undefined
   if (retries === undefined || attempt === undefined || retries.failedOn.length >= retries.max)
     return undefined
@@ -67,7 +67,7 @@ export function endsHold(
   }
   const left = after.filter(({ taskId }) => taskId !== event.taskId)
   recorder.update({ after: left })
-  // The node may have forgotten that task by its next start.
+  // Persist this, because the finished dependency's record may be gone after a restart.
   recorder.mustWrite()
   return state === 'queued' && left.length === 0
 }

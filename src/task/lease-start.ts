@@ -6,8 +6,8 @@ import { z } from 'zod'
 import { type BootMs, bootMs, type LeaseId } from '../base/index.ts'
 
 /**
- * A reading is valid only for the generation (the process) of the worker that gave it. The next generation may have another clock,
- * and it refuses such an offer because the earlier generation may have begun it.
+ * A reading is valid only for the worker incarnation that took it. A restarted worker refuses the offer: its clock may differ, and it may
+ * have started the attempt before the restart.
  */
 export const clockReadingSchema = z.object({
   life: z.number().int().positive(),

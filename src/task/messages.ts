@@ -44,8 +44,8 @@ const envelope = z.object({
   /** Additive: the TTL that the worker renews the lease with. */
   lease_ttl_ms: z.number().int().positive().optional(),
   /**
-   * Additive: the first span of the authority's lease. The submitter's own lease counts from the same moment. A bound
-   * attempt must start within this span, with or without a lease.
+   * Additive: the start and initial TTL of the authority's lease. The submitter's lease counts from the same moment. A bound attempt must
+   * start within this TTL, with or without a lease.
    */
   lease_start: leaseStartSchema.optional(),
   /**
@@ -60,8 +60,8 @@ const envelope = z.object({
   /** Additive: a time of the submitter's wall clock. The task does not begin after it, and is ended when it passes. */
   deadline_unix_ms: z.number().int().positive().optional(),
   /**
-   * Additive: the same deadline as a span from the moment of sending. It takes precedence over `deadline_unix_ms`,
-   * because the wall clocks of two machines can be hours apart.
+   * Additive: the deadline relative to the time of sending. It takes precedence over `deadline_unix_ms`, because the wall clocks of two
+   * machines can be hours apart.
    */
   deadline_in_ms: z.number().int().nonnegative().optional(),
   /** Additive: the values of the secrets that the command in the payload names. */
@@ -82,8 +82,8 @@ const filesProgress = { files: count, filesTotal: count, bytes: count, bytesTota
 export type FilesProgress = z.output<z.ZodObject<typeof filesProgress>>
 
 /**
- * The worker of an attached task renews the submitter's lease after each third of `attached_ttl_ms`. The worker counts
- * its span from when it sent the request that was answered, the submitter from when it answered (ADR 0013).
+ * The worker of an attached task renews the submitter's lease every third of `attached_ttl_ms`. The worker counts the TTL from when it
+ * sent the answered request, the submitter from when it answered (ADR 0013).
  */
 const renew = z.object({
   type: z.literal('remote_task_renew'),
@@ -108,7 +108,7 @@ const started = z.object({
   bound: z.literal(true).optional(),
   /** Additive: the worker cannot renew its lease, and asks the submitter to bind the attempt. */
   unrenewed: z.literal(true).optional(),
-  /** Additive: the age of the start, for a submitter that hears of it late. */
+  /** Additive: how long ago the command started, when the report is late. */
   started_ago_ms: count.optional(),
 })
 
@@ -138,10 +138,10 @@ const input = z.object({
   end: z.boolean(),
 })
 
-/** What a person types in the window of a command whose standard input comes from a pipe or a file. */
+/** Keystrokes for the terminal of a command whose standard input is a pipe or a file. */
 const keys = z.object({ type: z.literal('remote_task_keys'), ...attempt, keys: bytesSchema })
 
-/** The window in which a person sees the command's terminal has another size. */
+/** The user's terminal window was resized. */
 const terminalSize = z.object({
   type: z.literal('remote_task_window'),
   ...attempt,
@@ -156,7 +156,7 @@ const inputRead = z.object({
   bytes: z.number().int().positive(),
 })
 
-/** The worker's container engine fetches the image. `line` is the newest one that it has printed. */
+/** Progress of an image pull on the worker. `line` is the container engine's latest output line. */
 const pullSchema = z.object({
   image: z.string().max(LIMITS.imageNameCharsMax),
   engine: z.string().max(LIMITS.idBytesMax),
@@ -164,7 +164,7 @@ const pullSchema = z.object({
 })
 export type Pull = z.output<typeof pullSchema>
 
-/** How far the files of the task, or its image, have travelled to the worker. Sent now and then while they do. */
+/** Progress of transferring the task's files or image to the worker. Sent periodically during the transfer. */
 const filesGoing = z.object({
   type: z.literal('remote_task_files'),
   ...attempt,
@@ -172,7 +172,7 @@ const filesGoing = z.object({
   pull: pullSchema.optional(),
 })
 
-/** The submitter has passed on this many bytes in all. The worker may send up to its window beyond them. */
+/** Flow control: the submitter has forwarded this many output bytes in total. The worker may send one window beyond that. */
 const outputAck = z.object({
   type: z.literal('remote_task_output_ack'),
   ...attempt,
@@ -224,14 +224,14 @@ export const outcomeSchema = z.object({
   isCancelledHere: z.literal(true).optional(),
   /** Additive: the kernel ended the command for lack of memory. */
   outOfMemory: z.literal(true).optional(),
-  /** Additive: the processes that the command had left running, and that were ended for this reason. */
+  /** Additive: processes that were killed because the command left them running. */
   left: z
     .array(z.object({ pid: z.number().int(), command: z.string().max(LIMITS.leftCommandCharsMax) }))
     .max(LIMITS.leftProcessesMax)
     .optional(),
-  /** Whether it was proven that nothing of the execution was left when the worker reported the end. */
+  /** Whether all processes of the execution were proven to have terminated when the worker reported the end. */
   quiet: z.boolean(),
-  /** Additive: why that was not proven, if the worker knows it. Text for people. */
+  /** Additive: a human-readable reason why termination was not proven, if known. */
   unproven: z.string().max(LIMITS.errorTextBytesMax).optional(),
   /** The return value of a function as JSON text; absent for commands. */
   valueJson: z.string().max(LIMITS.envelopeBytesMax).optional(),
@@ -250,7 +250,7 @@ export const outcomeSchema = z.object({
       files: count,
       bytes: count,
       deleted: count,
-      /** New folders without content, and what stays in the copy. */
+      /** `folders`: the number of new empty folders. `stays`: paths that remain in the worker's copy, each with the reason. */
       folders: count.optional(),
       stays: z
         .array(
@@ -277,7 +277,7 @@ const result = z.object({
   outcome: outcomeSchema,
   /** How many processes the worker started for this attempt: 0 or 1. */
   starts: z.number().int().nonnegative(),
-  /** Additive: the age of the end, for a submitter that hears of it late. */
+  /** Additive: how long ago the execution ended, when the report is late. */
   ended_ago_ms: count.optional(),
 })
 
@@ -288,7 +288,7 @@ const cancel = z.object({
   ...attempt,
   task_id: z.number().int().positive(),
   reason: z.string(),
-  /** Additive: the command gets INT first, and time to end by itself. A later cancel without this field ends that time. */
+  /** Additive: send INT first and allow a grace period. A later cancel without this field cuts the grace period short. */
   interrupt: z.literal(true).optional(),
 })
 

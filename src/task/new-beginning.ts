@@ -16,8 +16,7 @@ export function noticeOfBeginning({ history, starts }: TaskRecord, nodeId: NodeI
   if (starts === 0 && !isElsewhere) return undefined
   const what =
     starts > 0 ? `the task begins again on ${nodeId}` : `the task runs on ${nodeId}, not on ${asked}`
-  // The first change after the last run explains the others: the lease that the task waited for, or the node that was
-  // chosen instead.
+  // The first detail after the last run is the root cause. Later entries (waiting for a lease, choosing another node) follow from it.
   const ranUntil = history.findLastIndex(({ state }) => state === 'running')
   const why = history.slice(ranUntil + 1).find(({ detail }) => detail !== undefined)?.detail
   return new TextEncoder().encode(`\n[populi: ${what}${why === undefined ? '' : `: ${oneLine(why)}`}]\n`)

@@ -38,19 +38,19 @@ import {
 import type { TaskRecorder, Why } from './task-recorder.ts'
 import { commandOf, isMember } from './work.ts'
 
-/** The node that a task was given to. */
+/** The node to which a task was submitted. */
 export interface Home {
   readonly peer: PeerId
   readonly nodeId: NodeId
   /** How long after this node's last answer the worker may still execute, by this node's clock: `T·(1+ρ)`. */
   readonly spanMs: (ttlMs: number) => number
-  /** This node only gives tasks to others, because of its role or its system. */
+  /** This node cannot run tasks itself, because of its role or its operating system. */
   readonly runsNothing: boolean
-  /** Workers may answer admins about its tasks. */
+  /** Workers may show this node's tasks to admins. */
   readonly sharesTasks?: boolean | undefined
 }
 
-/** Whether the node is only one candidate among others for its task, and none if it cannot run it. */
+/** Whether a lost or refused task goes through placement again instead of falling back to its submitter. */
 export const isPlacedAnew = (record: TaskRecord, { runsNothing }: Pick<Home, 'runsNothing'>): boolean =>
   runsNothing || record.typedOn !== undefined || asksForResources(record) || isMember(record.work)
 
@@ -58,18 +58,18 @@ export class NewestAttempt {
   private readonly recorder: TaskRecorder
   private readonly home: Home
   /**
-   * Counts from the last answer to the worker, or from the last moment at which there can have been one: the offer, or
-   * the start of this node. It is not in the journal because a reading of the boot clock means nothing after a restart.
+   * When the lease that this node granted the worker expires. Counted from the last answered renewal, the offer, or this node's start.
+   * Not journalled, because boot clock readings are meaningless after a restart.
    */
   private spanEndsAt: BootMs | undefined
-  /** The attempt comes from the journal, and this incarnation of the node has not reached its worker yet. */
+  /** The offer is to be repeated on the next contact, because this node restarted or the worker was unreachable. */
   private isReaching = false
   private wasRepeated = false
   /** The worker has the binding from the offer, or has confirmed it. */
   private knowsBinding = false
-  /** The journal does not say yet that the attempt has started. */
+  /** The attempt has started, but that is not journalled yet. */
   private isStartUnsaved = false
-  /** After an interrupt, renewals are answered until this time. A restart of this node ends that. */
+  /** After an interrupt, renewals are answered until this time. Not kept across a restart of this node. */
   private savingEndsAt: BootMs | undefined
 
   constructor(recorder: TaskRecorder, home: Home) {
@@ -118,21 +118,18 @@ export class NewestAttempt {
     return this.outlivesLease && !this.knowsBinding
   }
 
-  /** The reason of a task whose worker has it and can be reached. */
+  /** The reason code shown while the task is at a reachable worker. */
   get reason(): Reason {
     return this.current.serial === undefined ? 'populi_remote_lease_hold' : 'bound_without_lease'
   }
 
-  /**
-   * Whether nothing of the attempt executes at this moment: the worker or the authority reported that it is over, or
-   * the span that this node gave its worker has ended.
-   */
+  /** Whether the attempt is certain not to be running: the worker or the authority reported its end, or the lease granted by this node expired. */
   get isTerminated(): boolean {
     if (!this.mayExecute) return true
     return this.spanEndsAt !== undefined && this.recorder.now.boot >= this.spanEndsAt
   }
 
-  /** Names the worker. The attempt is not offered to it yet. */
+  /** Creates a new attempt for the worker, without offering it yet. */
   begin(peer: PeerId, nodeId: NodeId): void {
     archiveAttempt(this.recorder)
     this.wasRepeated = false
@@ -158,12 +155,12 @@ export class NewestAttempt {
     this.sendEnvelope()
   }
 
-  /** Records that the attempt is terminated and stays so. */
+  /** Records that the attempt can never execute again. */
   markTerminated(): void {
     if (this.mayExecute) this.set({ ...this.current, mayExecute: false })
   }
 
-  /** @param agoMs the age of the start, if the worker reports it late. */
+  /** @param agoMs how long ago the command started, if the worker reports it late. */
   started(agoMs?: number): void {
     if (this.current.started) return
     const track = noticeOfBeginning(this.recorder.record, this.current.nodeId)
@@ -174,7 +171,7 @@ export class NewestAttempt {
     this.isStartUnsaved = true
   }
 
-  /** A short task needs no write for its start. A longer one gets it here, so that a restart does not lose its time. */
+  /** Journals the start lazily: a short task saves the write, and a long task keeps its start time across a restart. */
   saveStart(): void {
     if (this.isStartUnsaved) this.recorder.mustWrite()
     this.isStartUnsaved = false
@@ -192,7 +189,7 @@ export class NewestAttempt {
     this.knowsBinding = true
   }
 
-  /** Lets the attempt count as over after one lease from now on. */
+  /** Makes the attempt count as terminated one lease TTL from now. */
   awaitOneLease(): void {
     this.spanEndsAt = bootMs(this.recorder.now.boot + this.home.spanMs(this.current.ttlMs ?? 0))
   }
@@ -208,7 +205,7 @@ export class NewestAttempt {
     this.recorder.do({ type: 'input-read', bytes })
   }
 
-  /** Only this core decides whether a renewal is answered, so the new span begins here. */
+  /** Answers a renewal. Only this core decides whether to answer, so the submitter's lease is extended here. */
   renew(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
     this.beginSpan()
     this.send(renewedMessage(message))
@@ -218,7 +215,7 @@ export class NewestAttempt {
     this.savingEndsAt = bootMs(this.recorder.now.boot + LIMITS.execInterruptMsMax)
   }
 
-  /** A cancelled attempt gets no renewals, but a short lease would then end an interrupted command while it saves. */
+  /** Keeps renewing during the grace period after an interrupt. Otherwise a short lease would kill the command while it saves its work. */
   renewWhileSaving(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
     const isInTime = this.savingEndsAt !== undefined && this.recorder.now.boot < this.savingEndsAt
     if (!isInTime || !maySave(this.recorder.record) || !this.mayExecute) return
@@ -226,7 +223,7 @@ export class NewestAttempt {
     this.awaitSpan()
   }
 
-  /** Asks the driver to wake this task at the end of the span. */
+  /** Asks the driver to wake this task when the submitter's lease expires. */
   awaitSpan(): void {
     if (this.spanEndsAt !== undefined && this.mayExecute)
       this.recorder.do({ type: 'wake-at', at: this.spanEndsAt })
@@ -255,7 +252,7 @@ export class NewestAttempt {
   recover(outputEnd: number): void {
     if (this.value === undefined) return
     this.set(recoverOutput(this.value, outputEnd))
-    // The start of this incarnation is later than any answer of the previous one.
+    // Counting the lease from now is safe, because every renewal was answered before the restart.
     this.beginSpan()
   }
 
@@ -264,7 +261,7 @@ export class NewestAttempt {
     this.recorder.do({ type: 'reach', peer: this.current.peer })
   }
 
-  /** A worker that has lost the attempt says so only when it is asked. */
+  /** A worker that has lost the attempt reports that only in response to a repeated offer. */
   offerAgainOnContact(): void {
     this.isReaching = true
   }
@@ -296,10 +293,7 @@ export class NewestAttempt {
     this.send(resultAckMessage(result))
   }
 
-  /**
-   * Writes a notice of this node before the first output of an attempt. The attempt's output then begins later in the log
-   * than the journal says, so the journal has to be written.
-   */
+  /** Writes a notice before the attempt's first output. That shifts `outputBase`, so the journal must be written. */
   private track(chunk: Uint8Array): void {
     this.set({ ...this.current, outputBase: this.current.outputBase + chunk.length })
     this.recorder.mustWrite()
@@ -309,7 +303,7 @@ export class NewestAttempt {
   private sendEnvelope(): void {
     const { record, now } = this.recorder
     const { bound } = this.current
-    // A copy of this node must not bind an attempt by repeating its offer.
+    // A binding made after a restart is left out of the offer, so that a clone of this node cannot bind an attempt by repeating it.
     const terms = {
       isRemote: !this.isAtHome,
       isShared: this.home.sharesTasks === true || record.typedOn !== undefined,

@@ -19,12 +19,9 @@ export type WorkerEvent =
   | { readonly type: 'acknowledged' }
   /** The submitter can be reached (again), so messages that it may have missed are repeated. */
   | { readonly type: 'submitter-connected' }
-  /**
-   * The lease was kept until the result is acknowledged. It is released now because that took too long, or because the
-   * authority revoked it.
-   */
+  /** Release the lease that was kept for the result's acknowledgement: the wait timed out, or the authority revoked the lease. */
   | { readonly type: 'kept-long-enough' }
-  /** This node was restarted. `quiet`: it is proven that nothing of the attempt is left. */
+  /** This node was restarted. `quiet`: all processes of the attempt are proven to have terminated. */
   | ({ readonly type: 'recovered' } & Pick<Outcome, 'quiet' | 'outputBytes' | 'files'>)
 
 export type Result = Extract<TaskMessage, { type: 'remote_task_result' }>
@@ -36,14 +33,14 @@ export type WorkerEffect =
   | { readonly type: 'execute' }
   | { readonly type: 'end-execution' }
   | { readonly type: 'interrupt-execution' }
-  /** The end of the authority's lease does not end the execution any more. */
+  /** Keep the execution running even if the authority's lease expires. */
   | { readonly type: 'bind' }
   | { readonly type: 'release-lease'; readonly leaseId: LeaseId }
   /** Nothing executes under the lease any more, but it is renewed until it is released. */
   | { readonly type: 'keep-lease' }
   | { readonly type: 'send'; readonly message: TaskMessage }
-  /** Send the result after the output that is still kept. */
+  /** Send the result after any buffered output. */
   | { readonly type: 'report'; readonly message: Result }
   | { readonly type: 'run'; readonly change: RunChange; readonly cancelLatencyMs: number | undefined }
-  /** Only the key of the attempt is still needed. */
+  /** Drop everything about the attempt except its key. */
   | { readonly type: 'forget' }

@@ -30,13 +30,13 @@ const recordSchema = z.object({
   /** TTL of the submitter's own lease. Absent for a detached task, which continues while its submitter is away. */
   attachedTtlMs: z.number().optional(),
   traceparent: z.string().optional(),
-  /** A reading of this incarnation's boot clock. It need not survive a restart, because a restart ends the attempt. */
+  /** A boot clock reading. It need not stay valid across a restart, because a restart ends the attempt. */
   deadlineAt: z.number().transform(bootMs).optional(),
   /** Absent when only the end is known: for a cancel that arrived before the offer, and for a finished attempt. */
   work: workSchema.optional(),
   /** The resources of this machine that the task needs. */
   resources: resourcesSchema.optional(),
-  /** Its place in the line for cores and memory. */
+  /** The task's priority in the queue for cores and memory. */
   priority: z.number().optional(),
   shared: sharedFactsSchema.optional(),
   state: z.enum(OFFER_STATES),
@@ -46,18 +46,15 @@ const recordSchema = z.object({
   /** The process id of the command's first process at the worker. */
   pid: z.number().optional(),
   runs: z.array(runChangeSchema).default([]),
-  /** Rises with each end at this worker. Results are sent in this order. */
+  /** Numbers this worker's attempts in the order in which they ended. Results are sent in this order. */
   endNumber: z.number().optional(),
   finishedUnixMs: unixMs.optional(),
-  /** The attempt has finished, but it was not proven that nothing of it is left. */
+  /** The attempt finished without proof that all its processes have terminated. */
   mayBeLeft: z.boolean().optional(),
 })
 
 type Loose = z.output<typeof recordSchema>
-/**
- * Everything that the worker knows of one attempt. After the submitter has acknowledged the result, only the fact that
- * there was one remains.
- */
+/** The worker's record of one attempt. Once the submitter has acknowledged the result, only a tombstone remains. */
 export type OfferRecord = { readonly [Key in keyof Loose]: Loose[Key] }
 
 /** A restart ends the attempt, so the journal needs no values of secrets. */

@@ -49,7 +49,7 @@ export class OfferedTask {
   private isReleased = false
   private isInterrupted = false
 
-  /** @param nextEnd returns rising numbers for the ends at this worker. */
+  /** @param nextEnd returns this worker's next `endNumber`. */
   constructor(record: OfferRecord, nextEnd: () => number) {
     this.current = record
     this.nextEnd = nextEnd
@@ -63,7 +63,7 @@ export class OfferedTask {
     return this.current.submitter
   }
 
-  /** Whether the execution was interrupted, and no stop has followed. Every cause that stops a running one still applies. */
+  /** Whether the command is in its grace period after an interrupt. All stop causes of a running execution still apply. */
   get isSaving(): boolean {
     return this.isInterrupted && this.current.state === 'ending'
   }
@@ -164,7 +164,7 @@ export class OfferedTask {
     }
   }
 
-  /** The submitter repeats its cancel, and a repetition must not end the time to save. */
+  /** The submitter repeats its interrupt, and a duplicate must not cut the grace period short. */
   private onInterrupt(): void {
     if (this.isSaving) return
     const { state } = this.current
@@ -302,7 +302,7 @@ export class OfferedTask {
     this.send({ type: 'remote_task_started', ...this.attempt(), ...facts, ...more })
   }
 
-  /** Nothing for a change of this moment. */
+  /** Builds a message field with the age of `change`; empty if the change is more recent than `LATE_MS`. */
   private age<Field extends string>(
     field: Field,
     change: RunChange | undefined,

@@ -8,7 +8,7 @@ import type { UnixMs } from '../base/index.ts'
 const RUN_STATES = ['start', 'cancel_requested', 'cancelled', 'complete', 'error'] as const
 export type RunState = (typeof RUN_STATES)[number]
 
-/** A start or end that is reported later than this keeps its own time, and not that of the report. */
+/** A start or end reported more than this late is recorded with the time at which it happened, not the time of the report. */
 export const LATE_MS = 1000
 
 export const runChangeSchema = z.object({

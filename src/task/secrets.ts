@@ -1,6 +1,6 @@
 /**
- * The secret variables of a task (ADR 0086). Records have only their names. The values travel beside the payload of an offer, and
- * are among the variables of the command while the worker has it in memory.
+ * The secret variables of a task (ADR 0086). Stored records hold only their names. The values are sent next to an offer's payload, and
+ * the worker adds them to the command's environment in memory only.
  */
 import { CodedError } from '../base/index.ts'
 import type { Envelope } from './messages.ts'
@@ -16,7 +16,7 @@ export const hasSecrets = (work: Work | undefined): boolean =>
 
 const FROM_FILE = 'file'
 
-/** A source can be a path of the machine on which the task was typed. Other machines learn only that it was a file. */
+/** Redacts the sources of secrets. A source may be a path on the user's machine; other machines learn only that it was a file. */
 export const namesOnly = (secrets: Readonly<Record<string, string>>): Record<string, string> =>
   Object.fromEntries(Object.entries(secrets).map(([name, from]) => [name, isFile(from) ? FROM_FILE : '']))
 
@@ -45,7 +45,7 @@ export function withoutSecretValues(work: Work): Work {
   return { command: { ...work.command, env: Object.fromEntries(plain) } }
 }
 
-/** The names and values in work that has passed `withSecretValues`. */
+/** The names and values of the secrets in work returned by `withSecretValues`. */
 export function secretsIn(work: Work | undefined): readonly (readonly [string, string])[] {
   const { env = {} } = (work && commandOf(work)) ?? {}
   return secretNamesOf(work).flatMap((name) => (Object.hasOwn(env, name) ? [[name, env[name] ?? '']] : []))

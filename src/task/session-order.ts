@@ -9,7 +9,7 @@ export const takesTurns = ({ demand }: Pick<TaskRecord, 'demand'>): boolean =>
 
 export const hasPlace = ({ state }: TaskRecord): boolean => state !== 'queued' && state !== 'placing'
 
-/** When two equal commands wait, the newer one stays, because it may bring newer files along. */
+/** Whether `newer` replaces `older`. Of two identical waiting commands the newer is kept, because its files may be newer. */
 export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
   if (older.demand.session !== newer.demand.session) return false
   if (newer.demand.queue === 'interrupt') return true
@@ -26,8 +26,8 @@ function wishOf({ work, on, folder, group, demand }: TaskRecord): string {
 }
 
 /**
- * For each task that has to wait for its session, the task before it.
- * @param unfinished in the order of their creation. A restart can change that order, so a task that has its turn comes first anyway.
+ * Maps each task that waits within its session to its predecessor.
+ * @param unfinished in order of creation. A restart can change that order, so a task that is already placed always comes first.
  */
 export function heldBack(unfinished: readonly TaskRecord[]): ReadonlyMap<TaskId, TaskId> {
   const hasTurn = (record: TaskRecord): boolean => takesTurns(record) && hasPlace(record)

@@ -9,8 +9,8 @@ const id = <Id extends string>() =>
     .transform((value) => value as Id)
 
 /**
- * The facts with which a worker answers admins while the submitter is away. An offer without them is private: it comes from an
- * older version, which would take a cancel at the worker for a lost attempt, or from a machine that keeps its tasks to itself.
+ * Task metadata that a worker shows to admins while the submitter is offline. An offer without it is private: its submitter either does
+ * not share tasks, or is an older version that would mistake a cancel at the worker for a lost attempt.
  */
 export const sharedFactsSchema = z.object({
   name: z
@@ -22,7 +22,7 @@ export const sharedFactsSchema = z.object({
   created_unix_ms: z.number().transform((value) => value as UnixMs),
   /** Where the output of this attempt begins in the log of the task. */
   output_base: z.int().nonnegative(),
-  /** A failure of the command is not the end of the task. */
+  /** The task has a retry left if the command fails. */
   has_retry: z.boolean(),
 })
 type SharedFacts = z.output<typeof sharedFactsSchema>

@@ -1,6 +1,6 @@
 import type { Outcome } from './messages.ts'
 
-/** Why a worker stops an execution: the cause that its result names, and the sentence for people. */
+/** The reasons why a worker stops an execution, each with the end cause and error text of its result. */
 export const STOPS = {
   cancelled: { cause: 'cancelled', error: 'cancelled' },
   'cancelled-here': { cause: 'cancelled', error: 'cancelled at its worker', isCancelledHere: true },
@@ -11,7 +11,7 @@ export const STOPS = {
   'submitter-lost': { cause: 'submitter-lost', error: 'the submitter did not answer for too long' },
   /** The submitter reported that the attempt is no longer its newest, or that it does not know the task. */
   'given-up': { cause: 'submitter-lost', error: 'the submitter gave up this attempt' },
-  /** The same, but the submitter still takes the output. */
+  /** Like `given-up`, but the submitter still accepts the output. */
   superseded: { cause: 'submitter-lost', error: 'the submitter gave up this attempt' },
   /** Only found in journals of earlier versions. */
   'output-failed': { cause: 'output-failed', error: 'the worker could not write the output to its disk' },
@@ -19,7 +19,7 @@ export const STOPS = {
   timeout: { cause: 'timeout', error: 'the command ran longer than its time limit' },
   deadline: { cause: 'timeout', error: 'the deadline of the task has passed' },
   quarantined: { cause: 'quarantined', error: 'an admin order stopped all work on the node' },
-  /** A terminal gives its user everything at once, so it ends with the permission. Other work may finish. */
+  /** A terminal gives full interactive access, so it closes as soon as remote work is disallowed. Other tasks may finish. */
   'not-lent': { cause: 'closed', error: 'the node does not run tasks of other nodes any more' },
   'member-ended': { cause: 'cancelled', error: 'the task has ended on another of its machines' },
   'member-silent': { cause: 'cancelled', error: 'another machine of the task did not answer for too long' },
@@ -28,9 +28,9 @@ export const STOPS = {
     cause: 'drain-deadline',
     error: 'the node was drained, and the deadline had passed',
   },
-  /** Submitters of every version know this cause, and let the task begin elsewhere. */
+  /** Reported as `drain-deadline`, which submitters of every version understand and answer by running the task elsewhere. */
   'switched-off': { cause: 'drain-deadline', error: 'remote work was switched off on the node' },
-  /** The task can run on other nodes, so this counts as the deadline of a drain for the one device. */
+  /** Reported as a drain of that one GPU, so that the task can run on another node. */
   'gpu-yielded': {
     cause: 'drain-deadline',
     error: 'the owner of the worker started to use the GPU of the task',

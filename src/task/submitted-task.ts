@@ -43,7 +43,7 @@ import type { TaskRecord } from './task-record.ts'
 import { TaskRecorder } from './task-recorder.ts'
 import { isMember, membershipOf } from './work.ts'
 
-/** After this many refusals by workers the task runs at home. */
+/** After this many refusals by workers, the task falls back to its submitter. */
 const PLACEMENTS_MAX = 3
 
 /** Refusals of a worker that is stopping, has restarted, or is busy. */
@@ -66,7 +66,7 @@ export class SubmittedTask {
   private readonly outcome: AttemptOutcome
   private readonly bound: BoundAttempt
   private readonly home: Home
-  /** How often the named worker has not answered before an offer. */
+  /** How many times the requested worker failed to respond before an offer. */
   private unanswered = 0
 
   constructor(home: Home, record: TaskRecord) {
@@ -171,7 +171,7 @@ export class SubmittedTask {
     }
   }
 
-  /** A member of a group comes with its machine, and never gets another one. */
+  /** A rank of a group is created with a fixed machine and skips placement. */
   private onSubmitted(): void {
     this.recorder.enter('queued', {})
     const group = membershipOf(this.record.work)
@@ -241,8 +241,8 @@ export class SubmittedTask {
   }
 
   /**
-   * No node executes the task: it was never offered, or every worker refused it. A task that can be bound therefore
-   * starts where it was placed. Any other attached task runs at home without a lease, and a detached one waits.
+   * No node is executing the task: it was never offered, or every worker refused it. So a task that can be bound starts where it was
+   * placed. Otherwise an attached task runs on its submitter without a lease, and a detached task waits.
    */
   private onLeaseUnavailable({ detail, unleased }: EventOf<'lease-unavailable'>): void {
     if (this.fallback.isWaiting) return this.fallback.authorityAway(detail, unleased)
@@ -277,7 +277,7 @@ export class SubmittedTask {
     if (this.record.state !== 'leasing') return
     if (reason !== 'worker_lost')
       return this.tryWithout(reason, `gets no lease for the task: ${detail}`, this.waitsAfter(reason))
-    // The two machines may be changing to another path. A task that came a second later would wait for that, too.
+    // Retry: the connection may be switching network paths, and a task submitted a second later would also wait for that.
     const { on, mayBind } = this.record
     if (on !== undefined && mayBind === true && ++this.unanswered <= PLACEMENTS_MAX)
       return this.place({ detail: `${this.attempt.current.nodeId} does not answer` })
@@ -292,7 +292,7 @@ export class SubmittedTask {
     this.lost('lease_expired', `the lease of ${nodeId} has ended`)
   }
 
-  /** The worker of a bound attempt may never hear of the revocation from the authority, so this node tells it too. */
+  /** The authority's revocation may never reach the worker of a bound attempt, so this node notifies the worker too. */
   private onLeaseRevoked({ leaseId, isForced }: EventOf<'lease-revoked'>): void {
     if (this.attempt.value?.leaseId !== leaseId || !this.attempt.outlivesLease) return
     this.attempt.change({ isRevoked: true })
@@ -360,7 +360,7 @@ export class SubmittedTask {
     const isHome = this.attempt.isAtHome && !this.isPlacedAnew
     const mayTryAgain = isHome && !attached && mayBeginAgain(this.record)
     if (mayTryAgain) return this.place({ detail: `refused by this node: ${detail}` })
-    // A busy machine, or an authority that has just lost its leader, says nothing about the task.
+    // A busy machine or a lost authority leader is not the task's fault, so the task tries again.
     const isLate = detail === 'lease_unavailable' || detail === 'lease_expired'
     if (this.attempt.isAtHome && isLate && mayBeginAgain(this.record))
       return this.fallback.begin(detail, 'its lease was too old to begin it here')
@@ -371,12 +371,12 @@ export class SubmittedTask {
 
   private waitsAfter(refusal: string): boolean {
     const { on, demand } = this.record
-    // The leader and the worker can hear of the start or end of a maintenance at another time than this node.
+    // The leader and the worker may learn that maintenance started or ended earlier or later than this node.
     if (refusal === 'maintenance') return on !== undefined && demand.noWait !== true
     return PASSING_REFUSALS.has(refusal) && waitsForItsMachine(this.record)
   }
 
-  /** Another task was quicker, which says nothing about this one. */
+  /** Another task took the cores or memory first, so this refusal does not count against the attempt limit. */
   private waitInLine(reason: Shortage['reason']): void {
     const { peer, nodeId } = this.attempt.current
     this.recorder.update({ declined: (this.record.declined ?? 0) + 1 })
@@ -396,10 +396,7 @@ export class SubmittedTask {
     return this.record.cancelRequested
   }
 
-  /**
-   * @param what happened at the chosen node, as text for people that follows the name of the node.
-   * @param waits the task goes back to the queue, because the node may take it later.
-   */
+  /** @param what what happened at the chosen node; shown after the node's name. @param waits requeue the task, because the node may accept it later. */
   private tryWithout(reason: Reason, what: string, waits = false): void {
     const { peer, nodeId } = this.attempt.current
     const refusedBy = [...this.record.refusedBy, peer]
@@ -417,7 +414,7 @@ export class SubmittedTask {
     this.attempt.started(message.started_ago_ms)
     if (message.unrenewed === true) this.bound.notRenewed()
     if (message.bound === true) {
-      // A copy of this node may have made the promise.
+      // A clone of this node may have bound the attempt.
       this.bound.bind('submitter_restarted')
       this.attempt.bindingConfirmed()
     }
@@ -517,7 +514,7 @@ export class SubmittedTask {
     } as const
     const isOffered = state === 'offered' || state === 'running'
     if (isOffered || state === 'fallback') this.recorder.addHistory(why)
-    // The journal may be an older copy, which lacks a binding that the worker has heard of.
+    // The journal may be a restored older copy that lacks a binding already sent to the worker.
     if (this.attempt.mayExecute) this.bound.bind('submitter_restarted')
     if (state === 'fallback' && this.attempt.needsReport)
       this.fallback.resume(this.attempt.current.started ? 'running' : 'offered', why.detail)

@@ -12,7 +12,7 @@ import type { Attempt, DownloadState, EarlierAttempt, TaskChange, TaskRecord } f
 export interface TaskTime {
   readonly wall: UnixMs
   readonly boot: BootMs
-  /** How long this machine slept or stood still until a moment ago. A loss that is found now may come from that. */
+  /** The length of a sleep or stall of this machine that has just ended. It may explain a loss detected now. */
   readonly sleptMs?: number | undefined
 }
 
@@ -37,11 +37,11 @@ export type SubmitterEvent =
   | ({ readonly type: 'lease-granted'; readonly binding?: Binding | undefined } & GrantedLease)
   /** The authority cannot be reached or has no leader. With `unleased`, a bound attempt can begin all the same. */
   | { readonly type: 'lease-unavailable'; readonly detail: string; readonly unleased?: Unleased | undefined }
-  /** This node gets no lease, because of an admin order or because it does not answer. */
+  /** The intended holder gets no lease, because of an admin order or because it does not answer. */
   | { readonly type: 'holder-barred'; readonly reason: Reason; readonly detail: string }
   /** The key is still leased to the attempt that was lost, or `detail` says why another attempt may be running. */
   | { readonly type: 'lease-held'; readonly detail?: string }
-  /** The authority has expired a lease of this task's key. Its holder is terminated, whether or not it can be reached. */
+  /** The authority has expired a lease of this task's key. The holder has stopped executing, whether or not it is reachable. */
   | { readonly type: 'lease-expired'; readonly leaseId: LeaseId }
   /** An admin has revoked a lease of this task's key. `isForced`: without waiting for its holder. */
   | { readonly type: 'lease-revoked'; readonly leaseId: LeaseId; readonly isForced: boolean }
@@ -58,7 +58,7 @@ export type SubmitterEvent =
   | { readonly type: 'cancel-requested'; readonly replacedBy?: TaskRecord['taskId'] }
   /** Ctrl-C: a cancel that lets the command save its work first. It has no effect on a task that is cancelled already. */
   | { readonly type: 'interrupt-requested' }
-  /** `cancel --force`: a cancelled task ends without its worker. */
+  /** `cancel --force`: end a cancelled task without waiting for its worker. */
   | { readonly type: 'abandoned' }
   /** Repeated while the task is held (`holds.ts`), because its pause or its deadline may have passed. */
   | { readonly type: 'hold-checked' }
@@ -68,9 +68,9 @@ export type SubmitterEvent =
       readonly taskId: TaskRecord['taskId']
       readonly failure: string | undefined
     }
-  /** The next member of an array has its turn. */
+  /** The next member of an array was created. */
   | { readonly type: 'member-made' }
-  /** An array that will make no more members may have no unfinished ones either. */
+  /** Checks whether an array has ended: no more members to create, and none unfinished. */
   | { readonly type: 'members-checked' }
   | {
       readonly type: 'member-ended'
@@ -88,21 +88,21 @@ export type SubmitterEvent =
         'git' | 'checkpoint' | 'warnings' | 'home' | 'unfetched'
       >
     }
-  /** All members of the group have their leases, GPUs and files, and reach each other. */
+  /** All ranks of the group have their leases, GPUs and files, and can reach each other. */
   | { readonly type: 'round-agreed'; readonly meeting: Meeting }
   | { readonly type: 'round-noted'; readonly detail: string }
-  /** All members that were made have ended. */
+  /** All ranks created in this round have ended. */
   | {
       readonly type: 'round-ended'
       readonly members: readonly TaskRecord[]
       readonly blocker: RoundBlocker | undefined
     }
-  /** The results of the ended task, or of this earlier attempt, are home, or it is known why they are not. */
+  /** The result files of the ended task (or of the earlier `attempt`) were downloaded, or `home` says why not. */
   | { readonly type: 'files-home'; readonly home: DownloadState; readonly attempt?: number | undefined }
   /** The submitting node was restarted. `outputEnd`: where the log of the task ends on disk. */
   | { readonly type: 'recovered'; readonly outputEnd: number }
 
-/** Why the members of a group did not agree. */
+/** Why the ranks of a group could not start together. */
 export interface RoundBlocker {
   readonly text: string
   /** The machine that the next round avoids. */
@@ -132,7 +132,7 @@ export interface Shortage {
 
 /** Effects that may begin at once, without waiting for the disk. */
 type PromptEffect =
-  /** `patient`: this node has just started and does not know all members yet. */
+  /** `patient`: this node has just started and has not discovered all nodes yet. */
   | {
       readonly type: 'place'
       readonly exclude: readonly PeerId[]
@@ -167,7 +167,7 @@ export type OrderedEffect =
     }
   /** This many bytes of output before the next piece are lost. */
   | { readonly type: 'output-missing'; readonly bytes: number }
-  /** The command has started, or its worker is back, and gets the input that was not read. */
+  /** Send the unread input, because the command has started or its worker has reconnected. */
   | { readonly type: 'give-input'; readonly to: Attempt }
   /** The command has read this many bytes of its input in all. */
   | { readonly type: 'input-read'; readonly bytes: number }
@@ -178,7 +178,7 @@ export type OrderedEffect =
   | { readonly type: 'changed'; readonly change: TaskChange }
   /** Only the history has changed. */
   | { readonly type: 'noted'; readonly change: TaskChange }
-  /** The record says what became of the results. `attempt`: those of this earlier attempt. */
+  /** The download state of the result files was recorded. `attempt` is set for the files of an earlier attempt. */
   | { readonly type: 'files-recorded'; readonly attempt?: number }
   | { readonly type: 'cancelling' }
   | { readonly type: 'ended' }

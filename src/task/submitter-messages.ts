@@ -44,7 +44,7 @@ export function envelopeMessage(
   }
 }
 
-/** `superseded`: the attempt has to end, and its output is still wanted. `stale_lease`: nothing of it is wanted. */
+/** Both `superseded` and `stale_lease` stop the attempt; with `superseded` the submitter still wants its output. */
 export function cancelMessage(
   task: TaskRecord,
   attempt: AttemptName,
@@ -63,7 +63,7 @@ export function renewedMessage(renew: Extract<TaskMessage, { type: 'remote_task_
   return { type: 'remote_task_renewed', ...sameAttempt(renew), sequence: renew.sequence }
 }
 
-/** @param bytes passed on in all. */
+/** @param bytes the total output forwarded so far. */
 export function outputAckMessage(output: TaskMessage, bytes: number): TaskMessage {
   return { type: 'remote_task_output_ack', ...sameAttempt(output), bytes }
 }

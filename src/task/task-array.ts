@@ -22,17 +22,17 @@ export const newArray = (list: Omit<TaskArray, 'next' | 'open' | 'failed'>): Tas
   failed: [],
 })
 
-/** From then on the array ends only with its last member. */
+/** Whether the array has started running its members. It then ends only when its last member has ended. */
 export const isArrayAtWork = ({ state, reason }: TaskRecord): boolean =>
   state === 'queued' && reason === 'array_at_work'
 
-/** The id follows from that of the array, so that a restarted node finds a member again and does not make a second one. */
+/** Derived from the array's id, so that a restarted node finds an existing member instead of creating a duplicate. */
 export const memberId = (array: TaskId, position: number): TaskId =>
   taskId(String(Number(array) + 1 + position))
 
 export const positionOf = (array: TaskId, member: TaskId): number => Number(member) - Number(array) - 1
 
-/** For each range, the position of its first member, and at last the size. `0-200000:2` has a range for every member. */
+/** Caches each range's first position, followed by the array's size. Lists can be long: `0-200000:2` has one range per member. */
 const starts = new WeakMap<Ranges, readonly number[]>()
 
 function startsOf({ indices }: TaskArray): readonly number[] {
@@ -82,9 +82,7 @@ export function progressText(array: TaskArray): string {
 export const makesMore = ({ array, cancelRequested, deadlineUnixMs }: TaskRecord, now: UnixMs): boolean =>
   array !== undefined && array.next < sizeOf(array) && !cancelRequested && now < (deadlineUnixMs ?? now + 1)
 
-/**
- * A new member needs no write, because a restarted node finds it by its id. An end does, and the member stays in the journal until then.
- */
+/** Creating a member needs no write of the array, because a restarted node finds it by id. A member's end does; it stays journalled until then. */
 export function onArrayEvent(
   recorder: TaskRecorder,
   event: Extract<SubmitterEvent, { type: 'member-made' | 'member-ended' | 'members-checked' }>,

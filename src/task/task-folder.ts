@@ -1,4 +1,4 @@
-/** What the record of a task says about its folder. */
+/** Updates the folder state in a task's record. */
 import { LIMITS, type NodeId } from '../base/index.ts'
 import type { DownloadState, TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
@@ -13,7 +13,7 @@ export function recordFolder(
   recorder.mustWrite()
 }
 
-/** The files of two members of a group or array together. */
+/** Combines the download states of two group ranks or array members. */
 export function sumDownloads(one: DownloadState, other: DownloadState): DownloadState {
   const beside = [...one.beside, ...other.beside]
   const more =
@@ -38,7 +38,7 @@ export function sumDownloads(one: DownloadState, other: DownloadState): Download
 
 type Folder = NonNullable<TaskRecord['folder']>
 
-/** The folder of an array after an update about the results of a member. @param before what the array knew of them. */
+/** Merges a member's download state into its array's folder state. @param before the member's previous download state. */
 export function addMemberDownload(
   folder: Folder,
   node: NodeId,

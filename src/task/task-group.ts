@@ -73,7 +73,7 @@ function endRound(recorder: TaskRecorder, { members, blocker }: RoundEnded, plac
   place({ detail: `all machines were given back: ${text}`, patient: peer === undefined })
 }
 
-/** What a member that has not started means for its round; `undefined` while it may still agree. */
+/** Why a rank that has not started blocks its round; `undefined` while it may still agree to start. */
 export function blockerOfMember(member: TaskRecord): RoundEnded['blocker'] {
   const { state, cancelRequested, outcome, stops, attempt, error, on } = member
   if (cancelRequested) return { text: `its member on ${on} was cancelled`, isLasting: true }
@@ -82,7 +82,7 @@ export function blockerOfMember(member: TaskRecord): RoundEnded['blocker'] {
   return { text: error ?? `${on} did not agree`, peer: attempt?.peer, isLasting }
 }
 
-/** Reasons of a member that say more than that it has failed. */
+/** Failure reasons that the group inherits from a rank, because they are more specific than `member_failed`. */
 const PASSED_ON: readonly Reason[] = ['timed_out', 'cannot_start', 'out_of_memory']
 
 /** The group has the exit code of the member that failed first, because the others usually fail in consequence. */
@@ -114,12 +114,12 @@ const hasDelivered = ({ state, folder }: TaskRecord): boolean =>
   state === 'completed' && folder?.home?.state !== 'waiting'
 
 function problemOf({ state, on, error, outcome }: TaskRecord): string | undefined {
-  // The loss of an attempt is described with the name of its machine.
+  // Without an outcome the attempt was lost, and the error already names the machine.
   if (error !== undefined) return outcome === undefined ? error : `${on}: ${error}`
   return state === 'failed' ? `${outcome?.signal ?? `exit code ${outcome?.exitCode}`} on ${on}` : undefined
 }
 
-/** Says why members were ended although none has failed. */
+/** Explains why ranks were stopped although none failed. */
 function silentEndOf(members: readonly TaskRecord[]): readonly string[] {
   const ended = members.filter(({ state }) => state === 'cancelled')
   const byWorker = ended.find(({ cancelRequested }) => !cancelRequested)

@@ -46,7 +46,7 @@ const reason = z.string().transform((value) => value as Reason)
 const attemptSchema = z.object({
   peer: branded<PeerId>(),
   nodeId: branded<NodeId>(),
-  /** Counts the offers of the task from 1. Absent until this one is made. */
+  /** The attempt's number within its task, from 1. Absent until the attempt is offered. */
   number: z.number().optional(),
   leaseId: leaseId.optional(),
   /** Names a bound attempt that has no lease. */
@@ -61,7 +61,7 @@ const attemptSchema = z.object({
   outputBytes: z.number(),
   /** Where the first byte of this attempt's output lies in the task's log. */
   outputBase: z.number().default(0),
-  /** True from the sending of the offer until the worker is known to be terminated, by a report or by the clocks. */
+  /** True from sending the offer until the execution is known to be over, from a report or a lease expiry. */
   mayExecute: z.boolean().default(true),
   /** The task and its worker allow binding (`binding.ts`). */
   canBind: z.boolean().optional(),
@@ -75,7 +75,7 @@ const attemptSchema = z.object({
   isRevoked: z.boolean().optional(),
   /** It is certain that the command was never started. */
   isUnbegun: z.boolean().optional(),
-  /** The worker reported the end long after it, so it has been restarted or has come back since. */
+  /** The worker reported the end late, which shows that it has since restarted or reconnected. */
   isReportedLate: z.boolean().optional(),
   /** The worker's report of an end that did not end the task. */
   outcome: outcomeSchema.optional(),
@@ -90,15 +90,15 @@ const changeSchema = z.object({
   detail: z.string().optional(),
 })
 
-/** What became of the files that a task made or changed. */
+/** The download state of the files that a task created or changed. */
 const downloadStateSchema = z.object({
-  /** `kept`: they wait at the worker until somebody asks for them. */
+  /** `home`: downloaded. `kept`: the files stay on the worker until a user fetches them. */
   state: z.enum(['home', 'kept', 'waiting']),
   files: z.number().default(0),
   bytes: z.number().default(0),
-  /** The largest of them. */
+  /** The names of the largest files. */
   names: z.array(z.string()).default([]),
-  /** Files that were changed here as well, and the names under which the results lie beside them. */
+  /** Conflicts: files that also changed locally, each with the name under which the result was saved instead. */
   beside: z
     .array(
       z.object({
@@ -109,16 +109,16 @@ const downloadStateSchema = z.object({
       }),
     )
     .default([]),
-  /** Texts to which several have appended lines. */
+  /** Text files in which lines appended by several writers were merged. */
   merged: z.array(z.string()).optional(),
-  /** Conflicts that `beside` does not list. */
+  /** The number of conflicts that `beside` omits. */
   moreBeside: z.number().optional(),
-  /** Results that may not be written where they belong. */
+  /** Result files that were not allowed to be written to their destination. */
   refused: z.array(z.string()).optional(),
   /** Files that the command deleted, and that are still here. */
   stayed: z.array(z.string()).default([]),
   atUnixMs: unixMs.optional(),
-  /** Why they are not here yet. */
+  /** Why the files have not been downloaded yet. */
   error: z.object({ code: z.string(), message: z.string(), hint: z.string() }).optional(),
 })
 export type DownloadState = z.output<typeof downloadStateSchema>
@@ -139,31 +139,31 @@ const folderSchema = z.object({
   path: z.string(),
   /** Whether files that the command deleted are deleted here as well. */
   deletes: z.boolean(),
-  /** Paths that are uploaded although they are ignored, for another scan of the folder. */
+  /** Paths that are uploaded despite the ignore rules. Stored for later scans of the folder. */
   also: z.array(z.string()).readonly().optional(),
   keep: z.array(z.string()).readonly().optional(),
-  /** The first and last ids of the tasks that it comes after, directly or not. Their results are uploaded whatever their size. */
+  /** Id ranges of the task's direct and indirect dependencies. Their result files are uploaded regardless of size. */
   after: z
     .array(z.tuple([z.number(), z.number()]).readonly())
     .readonly()
     .optional(),
   /** The commit with which the folder was uploaded. */
   git: z.object({ commit: z.string(), isDirty: z.boolean() }).optional(),
-  /** The newest checkpoint that this node has fetched. `home` is set once they were put into the folder. */
+  /** The newest checkpoint that this node has fetched. `home` is set once its files are written into the folder. */
   checkpoint: z
     .object({ path: z.string(), atUnixMs: unixMs, attempt: z.number(), home: downloadStateSchema.optional() })
     .optional(),
-  /** How the files of its attempts have differed from what the user may expect. */
+  /** Warnings for the user about unexpected differences in the files that the attempts used. */
   warnings: z.array(z.string()).readonly().optional(),
-  /** For an array: the results of members that are still at their workers. `expected` counts the members whose results will come by themselves. */
+  /** For an array: member results that are still on their workers. `expected` counts the members whose results will download automatically. */
   unfetched: z
     .object({ node: branded<NodeId>(), files: z.number(), bytes: z.number(), expected: z.number() })
     .optional(),
-  /** A process of a pool has the snapshot with this id. */
+  /** For a pool process: the id of the folder snapshot that it uses. */
   snapshot: branded<TaskId>().optional(),
-  /** The user has asked for `followsChanges`, so `populi retry` does too. */
+  /** The user explicitly asked for `followsChanges`, so `populi retry` keeps it. */
   followsEdits: z.boolean().optional(),
-  /** Each attempt and member takes the folder as it is then. Up to version 0.3, every task with retries, members or `--after` did. */
+  /** Each attempt and member uploads the folder's current state. Versions up to 0.3 set this for all tasks with retries, members or `--after`. */
   followsChanges: z.boolean().optional(),
   /** Absent until the results have been asked for. */
   home: downloadStateSchema.optional(),
@@ -171,7 +171,7 @@ const folderSchema = z.object({
 
 const rangeSchema = z.tuple([z.number(), z.number()]).readonly()
 
-/** The immutable part of an array. The journal has a long list apart from the record (`array-list.ts`). */
+/** The immutable part of an array. A long list is journalled separately from the task record (`array-list.ts`). */
 export const arrayListSchema = z.object({
   indices: z.array(rangeSchema).readonly(),
   /** For each index from 1, the line of `--each`. */
@@ -181,9 +181,9 @@ export const arrayListSchema = z.object({
 })
 
 const arraySchema = arrayListSchema.extend({
-  /** Absent: the members take what is free. */
+  /** The maximum number of members that run at once. Absent: as many as fit. */
   atOnce: z.number().optional(),
-  /** The positions of the unfinished members, and that of the first one that has had no turn. */
+  /** `open`: the positions of the unfinished members. `next`: the position of the next member to create. */
   open: z.array(z.number()),
   next: z.number(),
   /** The CPU time of all members that have ended, and the highest peaks among them. */
@@ -200,11 +200,11 @@ const groupSchema = z.object({
   size: z.number(),
   /** The machines that the user asked for. */
   on: z.array(branded<NodeId>()).optional(),
-  /** The members start Ray, and only the first one runs the command. */
+  /** Every rank starts Ray, and only rank 0 runs the command. */
   ray: z.literal(true).optional(),
   rounds: z.number(),
   members: groupMembersSchema,
-  /** Set when all members have agreed. */
+  /** Set when all ranks have agreed to start. */
   meeting: meetingSchema.optional(),
 })
 
@@ -218,20 +218,20 @@ const recordSchema = z.object({
   name: z.string().optional(),
   /** The array or group of which it is a member. */
   partOf: branded<TaskId>().optional(),
-  /** A member that counts as one core, although its user has asked for none. */
+  /** An array member that counts as one core although the user reserved none. */
   isFiller: z.boolean().optional(),
-  /** The machine that has handed the task over to this one. */
+  /** The machine on which the user submitted the task, if it handed the task to this node as its keeper. */
   typedOn: branded<NodeId>().optional(),
-  /** The user has kept the task on this machine, so a retry stays here too. */
+  /** The user chose this machine as the task's keeper, which also applies to a retry. */
   keeper: z.literal('here').optional(),
-  /** The task is a run of this schedule, and gets a lease only while this machine has that run. */
+  /** The task is a run of this schedule, and gets a lease only while this machine owns that run. */
   schedule: z
     .object({
       name: z.string(),
       author: branded<PeerId>(),
       /** After this time, a run that was interrupted does not begin again. */
       lastChanceUnixMs: unixMs.optional(),
-      /** Set for a due time of a schedule that names this machine. `isOwn`: no leader has begun the run, so it gets no lease. */
+      /** Set for a timed run of a schedule pinned to this machine. `isOwn`: the run began without a leader, so it gets no lease. */
       due: z.object({ version: z.number(), atUnixMs: unixMs, isOwn: z.boolean() }).optional(),
     })
     .optional(),
@@ -239,7 +239,7 @@ const recordSchema = z.object({
   model: z.string().optional(),
   /** Set for a task of the program that embeds the node. */
   channel: z.enum(['cli', 'program']).optional(),
-  /** `failedOn`: the node of each failure so far. `atUnixMs`: the end of the pause, during one. */
+  /** `failedOn`: the node of each failure so far. `atUnixMs`: when the current backoff ends, if there is one. */
   retries: z
     .object({ max: z.number(), failedOn: z.array(branded<PeerId>()), atUnixMs: unixMs.optional() })
     .optional(),
@@ -256,14 +256,11 @@ const recordSchema = z.object({
   returnsTo: z.string().optional(),
   demand: demandSchema.default({}),
   /**
-   * An attached task has a reader at its submitter, and holds a lease of the submitter besides the authority's. A
-   * detached one continues while its submitter is away.
+   * An attached task has a client reading its output, and holds a lease from its submitter as well as the authority's. A detached task
+   * continues while its submitter is offline.
    */
   attached: z.boolean().default(true),
-  /**
-   * What happens when the chosen node cannot finish the task: `local` runs it at home, `none` lets it fail, and `wait`
-   * waits for that node.
-   */
+  /** What happens when the chosen node cannot finish the task: `local` runs it on the submitter, `none` fails it, `wait` waits for that node. */
   fallback: z.enum(FALLBACKS).default('local'),
   /** The user has asked for neither `local` nor `none`, so attempts may be bound. */
   mayBind: z.boolean().optional(),
@@ -280,11 +277,11 @@ const recordSchema = z.object({
   error: z.string().optional(),
   attempt: attemptSchema.optional(),
   earlier: z.array(earlierSchema).optional(),
-  /** The task has ended without its worker, which may still execute it. */
+  /** The task was ended without confirmation from its worker, which may still be running it. */
   isAbandoned: z.boolean().optional(),
-  /** How often the task was offered, including at home. */
+  /** How many times the task was offered, including to the submitter itself. */
   attempts: z.number().default(0),
-  /** Offers that a machine did not take while the task waited for it. They do not count toward the limit of attempts. */
+  /** Refused offers after which the task kept waiting. They do not count toward the attempt limit. */
   declined: z.number().optional(),
   /** The causes for which the mesh itself ended attempts. */
   stops: z.array(endCauseSchema).default([]),
@@ -294,9 +291,9 @@ const recordSchema = z.object({
   cancelRequested: z.boolean(),
   /** The cancel began with Ctrl-C, so the command gets INT and time to save its work (ADR 0073). It is never reset. */
   isInterrupted: z.boolean().optional(),
-  /** A plain cancel has followed the interrupt, and has ended the time to save. */
+  /** A plain cancel followed the interrupt and cut the grace period short. */
   isEscalated: z.boolean().optional(),
-  /** The newer task of its session for which it is cancelled. */
+  /** The newer task of the same session that caused this task to be cancelled. */
   replacedBy: branded<TaskId>().optional(),
   /** The first change and the newest ones, `LIMITS.taskHistoryMax` in all. */
   history: z.array(changeSchema),
@@ -343,10 +340,7 @@ export function knownOutputEndOf(record: TaskRecord): number {
   return isFinal(record.state) ? outputEndOf(record) : (record.attempt?.outputBase ?? 0)
 }
 
-/**
- * Whether the task asks for resources. Its submitter is then only one candidate among others, and none if it does not
- * fit.
- */
+/** Whether the task asks for resources. If so, its submitter is an ordinary placement candidate, not an automatic fallback. */
 export function asksForResources({ demand }: Pick<TaskRecord, 'demand'>): boolean {
   return Object.keys(demand.resources ?? {}).length > 0
 }

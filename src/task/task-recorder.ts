@@ -21,7 +21,7 @@ export interface Why {
 interface Ending {
   readonly reason?: Reason | undefined
   readonly error?: string | undefined
-  /** The age of the end of the command. */
+  /** How long ago the command ended, if the worker reported it late. */
   readonly agoMs?: number | undefined
 }
 

@@ -8,7 +8,7 @@ const side = z.number().int().min(0).max(LIMITS.terminalSideMax)
 const filesSchema = z.object({
   /** The same for every command from the same folder, so that its copy at the worker is used again. */
   workspace: z.string().min(1).max(LIMITS.idBytesMax),
-  /** From a keeper: the machine whose folder it is. Commands from there and from its keepers use the same copy. */
+  /** Set by a keeper: the machine that owns the folder. Commands from that machine and from its keepers share one copy. */
   owner: z
     .string()
     .regex(/^\w{1,128}$/)
@@ -20,7 +20,7 @@ const filesSchema = z.object({
   bytes: z.number().int().nonnegative().optional(),
   /** Where in the folder the command starts. Absent: in the folder itself. */
   inside: z.string().min(1).optional(),
-  /** Prepares the copy, such as `uv sync`. It runs before the command when it or one of these files has changed. */
+  /** A command that prepares the copy, such as `uv sync`. It runs first whenever `run` or a file in `when` has changed. */
   setup: z.object({ run: z.string().min(1), when: z.array(z.string()) }).optional(),
   /** Where in the folder the command keeps its checkpoints. The next attempt finds the newest ones there. */
   checkpoint: z.string().min(1).optional(),
@@ -61,13 +61,13 @@ const commandSchema = z.object({
   at_home: z.boolean().optional(),
   env: z.record(z.string(), z.string()),
   /**
-   * Further variables, whose values are in no record (`secrets.ts`). Each name has the source of its value for a retry: `shell`,
-   * `store`, the path of an env file, or an empty text if it cannot be read again. Older workers are never asked for this.
+   * Secret variables, whose values are never stored in records (`secrets.ts`). Maps each name to its source, for retries: `shell`,
+   * `store`, the path of an env file, or empty if it cannot be read again. Never sent to older workers.
    */
   secrets: z.record(z.string(), z.string()).optional(),
   /** Wall time after which the command is ended. */
   timeout_ms: z.number().int().positive().optional(),
-  /** The command starts only when all members of its group have agreed. Older workers are never asked for this. */
+  /** The command starts only when all ranks of its group have agreed. Never sent to older workers. */
   group: membershipSchema.optional(),
   /** The submitter sends standard input. Without it, and on older workers, the command reads from `/dev/null`. */
   input: z.literal(true).optional(),
@@ -76,16 +76,13 @@ const commandSchema = z.object({
     .object({
       columns: side,
       rows: side,
-      /** Those of its streams that are on the terminal. */
+      /** The command's streams that are connected to the terminal. */
       streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1),
     })
     .optional(),
-  /**
-   * The execution in whose folder and environment the command runs, with the GPUs of that one. It ends with it. Older workers are never asked for
-   * this.
-   */
+  /** The enclosing execution. The command shares its folder, environment and GPUs, and ends when it ends. Never sent to older workers. */
   inside: z.string().min(1).max(LIMITS.idBytesMax).optional(),
-  /** Older workers are never asked for this. */
+  /** Never sent to older workers. */
   files: filesSchema.optional(),
 })
 export type Command = z.output<typeof commandSchema>
@@ -100,7 +97,7 @@ const functionCallSchema = z.object({
 })
 export type FunctionCall = z.output<typeof functionCallSchema>
 
-/** Exactly one of the two. Both keys are those of the envelope's payload. */
+/** Either a command or a function call. The keys match those in the envelope's payload. */
 export const workSchema = z.union([
   z.object({ command: commandSchema }),
   z.object({ function: functionCallSchema }),
@@ -113,7 +110,7 @@ export function commandOf(work: Work): Command | undefined {
 
 export const hasTerminal = (work: Work): boolean => commandOf(work)?.terminal !== undefined
 
-/** A terminal is for a person who looks at it now, and a command inside a task belongs to that attempt. Neither begins a second time. */
+/** Whether the command has a terminal or runs inside another task. It is then tied to a live user or attempt, and is never restarted. */
 export const isForNow = (work: Work): boolean => hasTerminal(work) || commandOf(work)?.inside !== undefined
 
 export const filesOf = (work: Work): UploadedFolder | undefined => commandOf(work)?.files
@@ -128,10 +125,10 @@ export function functionOf(work: Work): FunctionCall | undefined {
 
 const DESCRIPTION_CHARS_MAX = 200
 
-/** One line for people: `task_description` of the contract. The envelope has the whole command besides. */
+/** A one-line summary for the legacy `task_description` field. The envelope also carries the full command. */
 export function describeWork(work: Work): string {
   if ('function' in work) return work.function.name
-  // Half of a surrogate pair at the end has no UTF-8.
+  // The cut may split a surrogate pair, which could not be encoded as UTF-8.
   return work.command.argv.join(' ').slice(0, DESCRIPTION_CHARS_MAX).toWellFormed()
 }
 

@@ -12,7 +12,7 @@ const NOTHING = Buffer.alloc(0)
  * repeats that write forever, so a node whose terminal was closed would hang with its ports open.
  */
 export class LogOutput {
-  /** Called with the number of dropped lines, once everything that waited is written. */
+  /** Called with the number of dropped lines once the buffer has drained. */
   onLost: (lines: number) => void = () => undefined
   private readonly fd: number
   private waiting = ''
@@ -66,7 +66,7 @@ export class LogOutput {
     this.pause.unref()
   }
 
-  /** The next line tries again. It begins with a line break, because part of this text may have been written. */
+  /** Drops the text that failed to write. Part of it may have been written, so the queued lines get a leading line break. */
   private giveUp(): void {
     this.lostLines += this.rest.toString('latin1').split('\n').length - 1
     this.rest = NOTHING

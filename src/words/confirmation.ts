@@ -1,4 +1,4 @@
-/** What both sides make of the common key: the proof that the new machine knows the words, and the key that encrypts its invite. */
+/** Derives two values from the CPace shared key: the new machine's proof that it knows the words, and the key that encrypts its invite. */
 import { hkdf } from '@noble/hashes/hkdf.js'
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha512 } from '@noble/hashes/sha2.js'
@@ -17,12 +17,12 @@ export const commonOf = (words: Words, session: Uint8Array): Common => ({
 
 export const sent = (share: Uint8Array): Sent => ({ share, data: NOTHING })
 
-/** The tag of the side that began, as section "Key confirmation" of the draft recommends. */
+/** The initiator's confirmation tag, as recommended in section "Key confirmation" of the CPace draft. */
 export function proofOf(session: Uint8Array, key: Uint8Array, first: Sent): Uint8Array {
   const macKey = sha512(joined(utf8('CPaceMac'), session, key))
   return hmac(sha512, macKey, lengthsAndValues(first.share, first.data))
 }
 
-/** 32 bytes. It encrypts one message, from the side that answered. */
+/** Derives a 32-byte key that encrypts a single message from the responder. */
 export const sealKeyOf = (session: Uint8Array, key: Uint8Array): Uint8Array =>
   hkdf(sha512, key, session, PURPOSE, KEY_BYTES)

@@ -13,7 +13,7 @@ export const SCALAR_BYTES = 32
 const DSI = 'CPaceRistretto255'
 /** SHA-512 reads its input in blocks of this size. */
 const BLOCK_BYTES = 128
-/** The order of the group is above 2²⁵², and a scalar below. */
+/** Masks a scalar to below 2²⁵², which is less than the order of the group. */
 const HIGHEST_BYTE = 0x0f
 
 type Point = InstanceType<typeof ristretto255.Point>
@@ -30,20 +30,21 @@ export interface Common {
 /** What a side sends. */
 export interface Sent {
   readonly share: Uint8Array
-  /** AD: further data that both sides must see alike. */
+  /** AD: associated data, on which both sides must agree. */
   readonly data: Uint8Array
 }
 
-/** The share of the side that has chosen `scalar`. */
+/** Computes a side's public share from its secret `scalar`. */
 export function shareOf(common: Common, scalar: Uint8Array): Uint8Array {
   return generatorOf(common).multiply(numberOf(scalar)).toBytes()
 }
 
 /**
- * ISK: the key that both sides have in common.
- * @param own the scalar of this side. @param other the share of the other one.
- * @param first the side that began, and `second` the one that answered.
- * @throws CodedError `wire.malformed` for a share with which the key would be known to everybody.
+ * ISK: the shared key.
+ * @param own our secret scalar.
+ * @param other the peer's share.
+ * @param first the initiator's message, and `second` the responder's.
+ * @throws CodedError `wire.malformed` for a share that would make the key predictable.
  */
 export function commonKey(
   session: Uint8Array,
@@ -78,7 +79,7 @@ export function joined(...parts: readonly Uint8Array[]): Uint8Array {
 
 function generatorOf({ password, channel, session }: Common): Point {
   const [prefix, secret] = [lengthsAndValues(utf8(DSI)), lengthsAndValues(utf8(password))]
-  // The password fills the first block, so that the time to hash does not depend on its length.
+  // Padding fills the first hash block, so that hashing time does not reveal the password's length.
   const padding = new Uint8Array(Math.max(0, BLOCK_BYTES - 1 - secret.length - prefix.length))
   const hash = sha512(joined(prefix, secret, lengthsAndValues(padding, channel, session)))
   return present(ristretto255_hasher.deriveToCurve?.(hash), 'the element derivation of RFC 9496')
@@ -89,7 +90,7 @@ function pointOf(share: Uint8Array): Point {
   try {
     point = ristretto255.Point.fromBytes(share)
   } catch {
-    // This is no element of the group.
+    // Not a valid group element; rejected below.
   }
   if (point === undefined || point.is0())
     throw new CodedError('wire.malformed', { what: 'share of the words', reason: 'not a valid element' })

@@ -1,6 +1,6 @@
 /**
- * words: three words that a person reads on one machine and types on another. It finds the words in typed text, and lets both machines agree on a key
- * that nobody gets who does not know them (docs/decisions/0051-three-words.md). Random numbers are handed in.
+ * words: three words that a user reads on one machine and types on another. This module parses them and uses them as the password of a
+ * key exchange (docs/decisions/0051-three-words.md). The caller supplies all randomness.
  */
 export { SCALAR_BYTES, SESSION_BYTES } from './cpace.ts'
 export { ShownWords } from './shown-words.ts'

@@ -9,7 +9,7 @@ interface Opening {
   readonly share: Uint8Array
 }
 
-/** Its second one. */
+/** The second message of a new machine. */
 interface Confirmation extends Opening {
   readonly proof: Uint8Array
 }
@@ -22,8 +22,8 @@ interface Exchange {
 }
 
 /**
- * The side that shows the words. Each exchange that the other side has not confirmed counts as a guess, also while it goes on: otherwise many guesses could
- * be made at the same time. A message that arrives twice gets the same answer, so a machine may use several addresses, or repeat a lost request.
+ * The responder, which displays the words. Every unconfirmed exchange counts as a guess, even while in progress, to prevent parallel
+ * guessing. A duplicate message gets the same answer, so a machine may use several addresses or repeat a lost request.
  */
 export class ShownWords {
   readonly words: Words
@@ -35,7 +35,7 @@ export class ShownWords {
     this.words = words
   }
 
-  /** After too many guesses, nobody gets in with these words, not even with the right ones. */
+  /** After too many guesses, even the correct words are rejected. */
   get isVoid(): boolean {
     return this.isSpoilt || this.wrongProofs >= LIMITS.wordsGuessesMax
   }
@@ -87,7 +87,7 @@ export class ShownWords {
 
 const nameOf = ({ session, share }: Opening): string => `${session.join()} ${share.join()}`
 
-/** Takes the same time wherever the difference is. */
+/** Constant-time comparison. */
 function isSame(one: Uint8Array, other: Uint8Array): boolean {
   let difference = one.length ^ other.length
   for (const [index, byte] of one.entries()) difference |= byte ^ (other[index] ?? 0)

@@ -2,7 +2,7 @@ import { commonOf, proofOf, sealKeyOf, sent } from './confirmation.ts'
 import { commonKey, shareOf } from './cpace.ts'
 import type { Words } from './word-text.ts'
 
-/** An exchange on the side where the words were typed: it begins, and it is the first one to prove that it knows them. */
+/** The initiator, on which the user entered the words. It is the first side to prove that it knows them. */
 export class TypedWords {
   readonly session: Uint8Array
   readonly share: Uint8Array

@@ -4,7 +4,7 @@ import { nearest } from '../base/values/index.ts'
 import { ENGLISH } from './bip39-english.ts'
 
 declare const checked: unique symbol
-/** Three words of the list, in small letters, with a space between them. */
+/** Three lowercase words from the word list, separated by spaces. */
 export type Words = string & { readonly [checked]: true }
 
 const COUNT = 3
@@ -12,10 +12,10 @@ const COUNT = 3
 const LETTERS_MIN = 4
 const SUGGESTED_MAX = 3
 const SEPARATORS = /[\s\p{Pd}\p{Pi}\p{Pf}"',.;:_`]+/u
-/** A sentence or a path is something else. */
+/** Input with more words than this is probably a sentence or a path. */
 const POLLS_MAX = 6
 
-/** @param random a whole number from 0 to `below` − 1, which nobody can predict. */
+/** @param random returns an unpredictable integer from 0 to `below` − 1. */
 export function randomWords(random: (below: number) => number): Words {
   return Array.from({ length: COUNT }, () => ENGLISH[random(ENGLISH.length)]).join(' ') as Words
 }
@@ -26,7 +26,7 @@ export function looksLikeWords(text: string): boolean {
   return typed.length > 1 && typed.length <= POLLS_MAX && typed.every((word) => /^\p{L}+$/u.test(word))
 }
 
-/** Accepts capitals, other separators, and words of which at least four letters are there. @throws CodedError `input.invalid` */
+/** Accepts upper case, other separators, and words abbreviated to at least four letters. @throws CodedError `input.invalid` */
 export function readWords(text: string): Words {
   const typed = wordsOf(text)
   if (typed.length !== COUNT)
@@ -68,6 +68,6 @@ function similarTo(typed: string): readonly string[] {
     if (next === undefined) break
     found.push(next)
   }
-  // People rarely get the first letter wrong, so only the nearest word may have another one.
+  // Users rarely mistype the first letter, so only the closest suggestion may start with a different letter.
   return found.filter((word, index) => index === 0 || word[0] === typed[0])
 }

@@ -1,6 +1,6 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
-/** The part of the error registry about rules and their messages. */
+/** The part of the error registry about reaction rules and their notifications. */
 export const REACTION_ERRORS = {
   'reaction.invalid': entry('{where}: {flaw}', 400, 2, 'correct it, then run `populi reload`'),
   'notify.failed': entry(

@@ -2,7 +2,7 @@
 export const AGENT_LIMITS = {
   /** Time for one call of a tool, because many clients give up after 60 seconds. After it, the call fails with `agent.timeout`. */
   agentCallMsMax: 55_000,
-  /** Time that a tool waits for the end of a task. After it, the tool returns the task as it is. */
+  /** Time that a tool waits for a task to end. After it, the tool returns the task's current state. */
   agentWaitMsMax: 45_000,
   /** Calls of tools that are in progress. Further ones fail with `limit.exceeded`. */
   agentCallsMax: 32,
@@ -16,6 +16,6 @@ export const AGENT_LIMITS = {
   agentTextCharsMax: 1000,
   /** The name of an agent in the audit log and in the session of its tasks. A longer one is cut. */
   agentNameCharsMax: 40,
-  /** Time after the client has gone in which the server cancels tasks whose id it has not told. After it, the server ends. */
+  /** Time after the client disconnects for cancelling tasks whose ids the client never received. After it, the server exits. */
   agentStopMsMax: 1500,
 } as const

@@ -12,7 +12,7 @@ export const ANYWHERE_LIMITS = {
   listedCommandCharsMax: 1000,
   /** Tasks on one page of a list. A higher number is refused. */
   taskPageMax: 500,
-  /** One page of a list as it crosses between two nodes. A longer page is cut, and the next one has the rest. */
+  /** One page of a task list sent between two nodes. A longer page is cut, and the next one has the rest. */
   taskPageBytesMax: MiB / 2,
   /** Characters of a search text. A longer one is refused. */
   taskSearchCharsMax: 200,
@@ -20,20 +20,20 @@ export const ANYWHERE_LIMITS = {
   taskSearchTimeoutMs: 2500,
   /** How long `wait` and `logs --follow` search for a task whose machine has gone. Then they fail, and name that machine. */
   taskLostMsMax: 600_000,
-  /** Tasks of one machine that it has handed over and that are unfinished. Further ones stay with it. */
+  /** Unfinished tasks that one machine has handed over to keepers. Further tasks stay on that machine. */
   handedOverMax: 1024,
-  /** A task that is handed over, as JSON, with the list of `--each`: what one message holds. A larger one stays with its machine. */
+  /** A task handed over to a keeper, as JSON with its `--each` list: it must fit one message. A larger task is not handed over. */
   handedRequestBytesMax: 1_000_000,
   /** Tasks about which a keeper reports in one answer. The next request asks about the others. */
   reportedTasksMax: 50,
-  /** How long a hand-over without an answer is repeated. Then the task fails, because the keeper may forget its answer. */
+  /** How long an unanswered hand-over is retried. Then the task fails, because the keeper may forget whether it accepted it. */
   handOverMsMax: 30 * DAY_MS,
   /** How long a keeper remembers whether it has taken a task. */
   keeperVerdictsKeptMs: 90 * DAY_MS,
-  /** Such answers at one keeper. The oldest ones are deleted. */
+  /** Hand-over decisions that one keeper remembers. The oldest ones are deleted. */
   keeperVerdictsMax: 10_000,
   /** How long a keeper keeps its copy of a folder after the last upload or download. */
   keeperCopyKeptMs: 14 * DAY_MS,
-  /** The same while the copy has results that were not downloaded. */
+  /** How long a keeper keeps a copy of a folder that has results that were not downloaded. */
   gatheredResultsKeptMs: 90 * DAY_MS,
 } as const

@@ -6,12 +6,12 @@ export const ARTIFACT_LIMITS = {
   artifactBytesMax: 16 * MiB,
   /** All artifacts of one task. Further files are not kept, and `populi artifacts` says so. */
   artifactsOfTaskBytesMax: 64 * MiB,
-  /** Their number: a picture for each of a thousand epochs. Further files are not kept, and `populi artifacts` says so. */
+  /** Artifacts of one task: a picture for each of a thousand epochs. Further files are not kept, and `populi artifacts` says so. */
   artifactsOfTaskMax: 1000,
   /** The artifacts of all tasks of a node. Above the limit, those of the task that wrote longest ago are deleted. */
   artifactsKeptBytesMax: 2048 * MiB,
   /** The part of an artifact in one message. It is small, so that requests for leases do not wait long behind it. */
   artifactPieceBytesMax: 128 * KiB,
-  /** How long a worker keeps artifacts for a submitter that is away: 30 days. Then it deletes them, and records `task:artifacts_lost`. */
+  /** How long a worker keeps artifacts for an unreachable submitter: 30 days. Then it deletes them, and records `task:artifacts_lost`. */
   artifactsWaitMsMax: 30 * 86_400_000,
 } as const

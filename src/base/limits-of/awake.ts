@@ -1,6 +1,6 @@
 /** The part of the limits about keeping a machine awake. */
 export const AWAKE_LIMITS = {
-  /** Time between the first and the latest sign of work before a node takes a sleep lock, so that one short task starts no process. */
+  /** How long a node must have been working before it takes a sleep lock, so that one short task starts no lock process. */
   sleepLockWorkMsMin: 1000,
   /** Time for which a sleep lock outlasts the work. It bridges the gaps between tasks or requests, in which an idle desktop would suspend at once. */
   sleepLockLingerMsMax: 30_000,

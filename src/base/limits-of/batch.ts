@@ -18,9 +18,9 @@ export const BATCH_LIMITS = {
   arrayAtOnceMax: 512,
   /** Unfinished members of all arrays of one node, besides its other tasks. Further members wait. */
   arraysOpenMembersMax: 1024,
-  /** Short members are offered ahead, until a worker has this much work for each core. Then no core waits for the network or the disk. */
+  /** Short array members are offered in advance, until a worker has this much work per core, so that no core waits for the network or the disk. */
   membersAheadMsMax: 400,
-  /** The same as a number of members for each core. */
+  /** Array members per core that are offered to a worker in advance. */
   membersAheadMax: 32,
   /** Tasks with reserved cores that one worker runs at a time, besides its other tasks. Further ones wait. */
   workerReservationsMax: 176,
@@ -28,7 +28,7 @@ export const BATCH_LIMITS = {
   offerWaitMsMax: 1000,
   /** Offers that wait at one worker. Further ones are decided at once. */
   waitingOffersMax: 512,
-  /** Tasks of one submitter that stand in line at one worker. Its other waiting tasks follow in their turn. */
+  /** Tasks of one submitter that are queued at one worker. Its other waiting tasks enter the queue later. */
   claimsMax: 8,
   /** Submitters whose reservations a node's record lists one by one. The others are added up. */
   recordedSubmittersMax: 8,

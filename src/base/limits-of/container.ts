@@ -18,6 +18,6 @@ export const CONTAINER_LIMITS = {
   engineCheckMsMin: 5000,
   /** Output of one call of an engine, enough for the ids of 15,000 containers. With more, the call counts as failed. */
   engineOutputBytesMax: 1_048_576,
-  /** A line in the file of variables for an engine, which reads at most 64 KiB. A longer variable goes through a pipe. */
+  /** A line in the env file for a container engine, which reads at most 64 KiB. A longer variable goes through a pipe. */
   envFileLineBytesMax: 60_000,
 } as const

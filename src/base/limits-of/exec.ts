@@ -19,13 +19,16 @@ export const EXEC_LIMITS = {
   execIdlePollsMax: 10,
   /** Time for delivering the remaining output of a command that was killed. After it the rest is dropped, because the person who ended the command is waiting. */
   execDrainMsMax: 2000,
-  /** Time that the processes which a command leaves running get to finish by themselves: enough for a `tee` that writes the last lines, and short for a person who waits. After it, they are ended. */
+  /**
+   * Time for a command's leftover processes to exit by themselves: enough for a `tee` to write its last lines, and short for a waiting
+   * user. After it, they are ended.
+   */
   execLeftMsMax: 500,
   /** Time that a command has to end by itself after Ctrl-C in `populi run` has sent it SIGINT: enough to save a checkpoint of a few GiB. After it, the command gets TERM, the grace period and KILL. */
   execInterruptMsMax: 30_000,
-  /** Processes that are named because a command has left them running. Their children are not named. Above the limit, only the first ones found are listed. */
+  /** Leftover processes of a command that are reported, not counting their children. Above the limit, only the first ones found are listed. */
   leftProcessesMax: 16,
-  /** The command line of such a process. The rest is cut off. */
+  /** The command line of a leftover process. The rest is cut off. */
   leftCommandCharsMax: 200,
   /** The lowest `--max-memory`, in MiB. With less, hardly any program can be loaded. A lower value is refused. */
   commandMemoryMibMin: 4,
@@ -37,13 +40,16 @@ export const EXEC_LIMITS = {
   commandCoresMax: 10_000,
   /** Time that `pmset` or `vm_stat` has to answer on macOS. After it, the program is ended, and its earlier output counts. */
   macosProgramMsMax: 2000,
-  /** Age at which the output of these programs is renewed. Each renewal starts a process. */
+  /** Age at which the cached output of `pmset` or `vm_stat` is refreshed. Each refresh starts a process. */
   macosOutputAgeMsMax: 10_000,
-  /** The login shell has this long to tell its `PATH`. Profiles with conda or nvm take a second or two. One that takes longer is ended, and commands keep the `PATH` that they had. */
+  /**
+   * Time for the login shell to report its `PATH`. Profiles with conda or nvm take a second or two. A slower shell is ended, and commands
+   * keep the previous `PATH`.
+   */
   loginShellMsMax: 5000,
-  /** After the login shell has begun, commands whose program is found wait this long for its `PATH`. Then they start with the former one. */
+  /** Commands whose program is already found wait for the login shell's `PATH` until this long after the shell started. Then they use the previous `PATH`. */
   loginShellWaitMsMax: 2000,
-  /** A profile that prints more is taken for an endless loop, and is ended. */
+  /** Output of the login shell. A profile that prints more is assumed to loop forever, and is ended. */
   loginShellOutputBytesMax: 4 * MiB,
   /** Time for systemd to say whether it has delegated a control group, which can be long while a machine boots. After it, the node starts and takes no commands with limits. */
   delegationAnswerMsMax: 30_000,
@@ -61,17 +67,20 @@ export const EXEC_LIMITS = {
   execProcessesToldMax: 1024,
   /** Output of one attempt that may be sent but not acknowledged, and is kept in case it must be sent again. If a disk takes 10 ms for a sync, this allows 100 MiB/s. 64 attempts hold 64 MiB. */
   outputWindowBytesMin: MiB,
-  /** The same over a long distance or at a high rate, while the submitter reads as fast as the line can carry: twice the send buffer of TCP on Linux, because an acknowledgement also waits for the disk. */
+  /**
+   * The largest output window, used at high latency or throughput while the submitter keeps up with the link: twice the TCP send buffer
+   * on Linux, because an acknowledgement also waits for the disk.
+   */
   outputWindowBytesMax: 8 * MiB,
   /** Standard input of one task that was passed on and that the command has not read. It is kept in case it must be sent again. Released workers drop input beyond it. At the limit, one more piece is gathered, and then the sender waits. */
   inputWindowBytesMax: MiB,
   /** One message with standard input: two of them and a full pipe fit into the window. A larger piece is divided. */
   inputPieceBytesMax: 448 * KiB,
-  /** The start of standard input, which the command line takes from its source only when the command has read it. Above the limit, input is taken at once. */
+  /** The first bytes of standard input, which the CLI consumes only after the command has read them. Beyond the limit, input is consumed at once. */
   inputPeekBytesMax: 16 * KiB,
   /** Columns or rows of a terminal. The kernel has 16 bits for each. A larger window is refused. */
   terminalSideMax: 65_535,
-  /** A shell that was left open, and whose window nobody has opened again. After a week it is ended, because it was most likely forgotten. */
+  /** How long an open shell may run without anyone reattaching to it. After a week it is ended, because it was most likely forgotten. */
   terminalUnseenMsMax: 7 * 24 * 3_600_000,
   /** Tasks that one worker runs at a time. Above the limit, offers are refused with `worker_full`. */
   workerTasksMax: 64,
@@ -87,7 +96,10 @@ export const EXEC_LIMITS = {
   taskHistoryMax: 100,
   /** Ended tasks that `populi tasks` still lists. Above the limit, the oldest are forgotten. */
   endedTasksKeptMax: 500,
-  /** Results that a worker keeps until their submitter fetches them: all tasks of four submitters that are away. Above the limit, the oldest result is deleted, which is recorded as an event. */
+  /**
+   * Results that a worker keeps until their submitter fetches them: all tasks of four offline submitters. Above the limit, the oldest
+   * result is deleted, which is recorded as an event.
+   */
   endedOffersKeptMax: 1000,
   /** How long a worker keeps the lease of a detached task that has ended, so that no other node runs the task again before its submitter has the result. One hour is longer than the usual interruptions of a connection. The lease is renewed once in each third of its TTL. */
   resultLeaseKeptMs: 3_600_000,

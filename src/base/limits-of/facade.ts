@@ -30,11 +30,11 @@ export const FACADE_LIMITS = {
   facadeBodyBytesMin: 2 * KiB,
   /** The largest value of the setting `facade.bodyBytesMax`. The legacy variable `VOX_MESH_HTTP_MAX_BODY_BYTES` has the same bound. A message in the mesh holds less, and a larger body is also refused with status 413. */
   facadeBodyBytesMax: 8 * MiB,
-  /** Keys that may sign HTTP requests: one for each machine that still runs the old program. */
+  /** Keys that may sign HTTP requests: one for each machine that still runs a legacy client. */
   facadeSignatureKeysMax: 64,
   /** HTTP clients whose requests are counted. Above the limit, the client that was counted longest ago is forgotten. */
   facadeClientsMax: 4096,
-  /** Nesting of lists and objects in an HTTP request. The parser of the old server had the same limit. */
+  /** Nesting of lists and objects in an HTTP request. The parser of the legacy server had the same limit. */
   jsonDepthMax: 127,
   /** Time that running HTTP requests get when the node stops. After it, their connections are closed. */
   facadeStopMsMax: 3_000,

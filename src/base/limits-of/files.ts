@@ -12,17 +12,17 @@ export const FILES_LIMITS = {
   folderFreshMs: 2000,
   /** Files whose sizes are added up for one folder that is not uploaded, such as a virtual environment. They take 0.2 s. Above the limit, its size is not reported. */
   leftOutScansMax: 40_000,
-  /** The same for everything that is not uploaded. */
+  /** Files whose sizes are added up over all folders that are not uploaded. */
   leftOutScansTotalMax: 60_000,
-  /** Results that a message about a task names. The others are only counted. */
+  /** Result files that are named in a message about a task. The others are only counted. */
   placedNamesMax: 20,
-  /** Files that a command has deleted, and that a message names. */
+  /** Files deleted by a command that are named in a message. */
   deletedNamesMax: 100,
   /** Results of earlier commands that are remembered, so that the next command sees them although git ignores them. Above the limit, the oldest are forgotten and are named as left out. */
   placedResultsMax: 400_000,
   /** Ignored results of earlier commands that are uploaded to a machine which lacks them, the smallest first. The others are named, and `--with` uploads them. */
   resultsUploadedBytesMax: 100 * MiB,
-  /** Tasks before a task with `--after` whose results are uploaded whatever their size. Beyond the limit, the earliest count like any other results. */
+  /** Predecessors of a task with `--after` whose results are uploaded whatever their size. Beyond the limit, results of the earliest are treated like any others. */
   resultsNeededTasksMax: 256,
   /** Paths that `--keep` can name for one task. */
   keptPathsMax: 256,
@@ -32,9 +32,9 @@ export const FILES_LIMITS = {
   namedPathsMax: 100,
   /** Files that are examined to tell whether a command has written into a folder that stays on the worker. */
   keptFolderProbesMax: 300,
-  /** A single `populi run` usually uploads at once, so its snapshot has a larger file only if that is fresh or can be cloned. */
+  /** The snapshot for a single `populi run` copies a larger file only if it was just changed or can be cloned, because the upload usually starts at once. */
   folderSnapshotFileBytesMax: 16 * MiB,
-  /** Bytes that are copied for the snapshot of such a command, the smallest files first. */
+  /** Bytes that are copied for the snapshot of a single `populi run`, the smallest files first. */
   folderSnapshotBytesMax: 256 * MiB,
   /** Bytes that any other submission adds to the store, which takes about ten seconds. The other files are read at the upload, and `submit` says so. */
   storedAtOnceBytesMax: 8192 * MiB,
@@ -42,23 +42,23 @@ export const FILES_LIMITS = {
   storeDiskShare: 0.1,
   /** Results whose lists a node remembers for `--after`. Above the limit the oldest are forgotten, and `submit` says so. */
   loggedResultsMax: 1_000_000,
-  /** The size of a text whose appended lines are merged. Both versions of a larger one are kept. */
+  /** The largest text file whose appended lines are merged. Both versions of a larger file are kept. */
   mergedTextBytesMax: 16 * MiB,
   /** An attempt waits this long for the download of results that it should see. Then it starts, and says what it lacks. */
   resultsAwaitedMsMax: 300_000,
-  /** The same for large results of its own array, which members seldom read, while a GPU stands idle. */
+  /** How long an array member waits for large results of its own array. Members seldom read them, and a GPU is idle meanwhile. */
   memberResultsAwaitedMsMax: 30_000,
   /** Snapshots, and copies of folders, whose lists the files process keeps in memory. The others are read again. */
   cachedFoldersMax: 32,
   /** Folders that are watched in one copy, and changed paths in it. Above the limit, the whole copy is scanned for each array member. */
   watchedPathsMax: 10_000,
-  /** Members whose results could not be downloaded, as on a full disk. At the limit, their array starts no more until some have arrived. */
+  /** Array members whose results could not be downloaded, as on a full disk. At the limit, the array starts no more members until some results have arrived. */
   undownloadedMembersMax: 256,
-  /** Warnings about its files that the record of a task has. Later ones are only in its output. */
+  /** Warnings about files in the record of one task. Later warnings appear only in its output. */
   folderWarningsMax: 8,
   /** `populi doctor` names results that are deleted within this time unless somebody fetches them. */
   resultsExpiryWarningMs: 7 * 24 * 3_600_000,
-  /** The newest snapshot of a folder, and the record of a `populi cp`, speed up the next one for this long. */
+  /** How long the newest snapshot of a folder, and the record of a `populi cp`, are kept to speed up the next transfer. */
   reusedRecordsKeptMs: 14 * 24 * 3_600_000,
   /** Free space that a download leaves on a disk of more than 20 GiB. Results that would take it wait at their worker. */
   downloadReserveBytesMax: 1024 * MiB,
@@ -68,19 +68,22 @@ export const FILES_LIMITS = {
   gitCallMsMax: 30_000,
   /** A file that is still being written holds back the other checkpoints in its subfolder until it is this old. Then it counts as a log. */
   checkpointWriteMsMax: 600_000,
-  /** Attempts to place a result while a program keeps changing the file that is there. After them, both versions stay. */
+  /** Attempts to write a result while a program keeps changing the destination file. After them, both versions are kept. */
   placeAttemptsMax: 5,
   /** Copies by `populi cp` that a node makes or offers for others at a time. Above the limit, new ones are refused with `limit.exceeded`. */
   copiesMax: 64,
-  /** A copy that its user has not asked about for this long is ended. The received data is kept for the next try. */
+  /** A copy whose client has not polled it for this long is ended. The received data is kept for the next try. */
   copyUnaskedMsMax: 30_000,
   /** A copy whose connection was lost is given up after this long without a byte. */
   copySilenceMsMax: 600_000,
   /** Length of a path of `populi cp`: the longest that Linux opens. */
   copyPathCharsMax: 4096,
-  /** The list of 500,000 files with long paths. A larger one is refused with `wire.malformed`. */
+  /** The manifest of a folder: 500,000 files with long paths. A larger one is refused with `wire.malformed`. */
   folderManifestBytesMax: 128 * MiB,
-  /** Blocks that most files have at most. For larger files the blocks grow, to 16 MiB. Each block has a checksum when an older version of a file is compared. */
+  /**
+   * The usual maximum of blocks per file. For larger files the block size grows, up to 16 MiB. Each block has a checksum for comparison
+   * with an older version of the file.
+   */
   fileBlocksUsual: 2000,
   /** Time without a byte after which a transfer counts as interrupted. The other side may have to read a large folder first. */
   filesSilentMsMax: 60_000,
@@ -92,11 +95,11 @@ export const FILES_LIMITS = {
   filesConnectionsMax: 64,
   /** The part of the disk that copies of folders and results of tasks may take together. Above it, the copies that have been unused longest are deleted. */
   keptFilesDiskShare: 0.2,
-  /** The part of the disk that stays free of them. */
+  /** The fraction of the disk that copies of folders and results of tasks must leave free. */
   keptFilesDiskReserve: 0.05,
   /** Results wait this long at the worker for their submitter. Then they are deleted. */
   resultsKeptMs: 30 * 24 * 3_600_000,
-  /** The same for results of a cancelled task, which are downloaded only when a user asks for them. */
+  /** How long a worker keeps the results of a cancelled task, which are downloaded only when a user asks for them. */
   cancelledResultsKeptMs: 7 * 24 * 3_600_000,
   /** The description of a folder whose task is not known is deleted after this time. A folder is scanned before its task begins. */
   sentFolderUnknownMsMax: 24 * 3_600_000,

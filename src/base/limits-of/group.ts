@@ -1,14 +1,14 @@
 /** The part of the limits about tasks on several machines. */
 export const GROUP_LIMITS = {
-  /** Machines of one task, each of which watches all the others. More are refused. Members do not need space among the unfinished tasks of their submitter. */
+  /** Machines of one task, each of which watches all the others. More are refused. Ranks are exempt from the submitter's limit of unfinished tasks. */
   groupMachinesMax: 8,
-  /** How often a group asks machines to agree. After so many refusals it fails. */
+  /** Rounds in which a group asks machines to accept its ranks. After this many refusals the group fails. */
   groupRoundsMax: 50,
-  /** A member ends when it hears nothing for this long: of its submitter before the start, and of another member after it. */
+  /** A rank ends after this long without a message: from its submitter before the start, or from another rank afterwards. */
   groupSilenceMsMax: 30_000,
-  /** Completed members that a worker remembers for the other members, which ask every second. The oldest one is forgotten. */
+  /** Completed ranks that a worker remembers for the other ranks, which poll every second. The oldest one is forgotten. */
   groupCompletedKeptMax: 1024,
-  /** An unfinished line in the output of a member. A longer one is broken in the output of the group. */
+  /** An unfinished line in the output of a rank. A longer line is split in the output of the group. */
   groupLineBytesMax: 65_536,
   /** A machine of a group with `--ray` waits this long for the head, which may first have to install gigabytes of packages. Then it fails. */
   rayHeadWaitMsMax: 1_800_000,

@@ -14,7 +14,7 @@ export const METRICS_LIMITS = {
   otlpWaitingMax: 20_000,
   /** Spans or log records in one request, as in the SDKs of OpenTelemetry: about 300 KB. The next request takes the others. */
   otlpBatchMax: 512,
-  /** Retries of a request while the collector is away or busy, which take five minutes. After them, its items are dropped and counted. */
+  /** Retries of a request while the collector is unreachable or busy: five minutes in total. After them, its items are dropped and counted. */
   otlpRetriesMax: 10,
   /** The longest pause between two attempts, and the longest timeout that can be set for one. */
   otlpWaitMsMax: 60_000,

@@ -18,7 +18,10 @@ export const MODELS_LIMITS = {
   modelBodiesBytesMax: 1024 * MiB,
   /** An answer, or an event of a stream, is held back until it is complete, so that another server can still take over. Above the limit, it is passed on as it comes. */
   modelHeldBytesMax: MiB,
-  /** Values in a request in ollama's dialect that is translated, and so parsed as a whole. A long conversation has some thousands. A request with more gets `limit.exceeded`. */
+  /**
+   * JSON values in an ollama API request that must be translated, and so parsed as a whole. A long conversation has some thousands. A
+   * request with more gets `limit.exceeded`.
+   */
   modelTranslatedValuesMax: 100_000,
   /** The part of an answer that is translated at once: an event, a vector, all tool calls, or a text that is no stream. A longer one ends the request with `models.bad_answer`. */
   modelTranslatedBytesMax: 8 * MiB,

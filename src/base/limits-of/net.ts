@@ -6,7 +6,7 @@ export const NET_LIMITS = {
   peerMessageBytesMax: MiB + 64 * KiB,
   /** Unhandled messages that a receiver holds for one peer and protocol. Three quarters of it must hold the largest message. Above the limit, the sender waits for credit. */
   peerWindowBytesMax: 2 * MiB,
-  /** The same for messages about tasks, which carry output: as much as `outputWindowBytesMax`, so that credit does not slow a long line. */
+  /** The receive window for task messages, which carry output: as large as `outputWindowBytesMax`, so that flow control does not slow a high-latency link. */
   taskWindowBytesMax: 8 * MiB,
   /** Unsent bytes for one peer and protocol: two full windows. Above the limit, `send` returns `full`. */
   peerQueueBytesMax: 4 * MiB,
@@ -14,7 +14,10 @@ export const NET_LIMITS = {
   peerQueueMessagesMax: 8192,
   /** Small messages that are combined into one write, and one write of bulk data to a connection that was full: one Noise record. */
   peerWriteBytesMax: 64 * KiB,
-  /** One write of bulk data to a connection that keeps up. It holds the largest message with output. Each write has a fixed cost at both ends. More data waits for the next turn. */
+  /**
+   * One write of bulk data to a connection that keeps up. It holds the largest message with output. Each write has a fixed cost at both
+   * ends. More data waits for the next write.
+   */
   peerBulkWriteBytesMax: 640 * KiB,
   /** Bytes of a forwarded connection that are gathered for one write. At the limit, its source is not read. */
   forwardWriteBytesMax: 256 * KiB,
@@ -30,17 +33,20 @@ export const NET_LIMITS = {
   streamBytesMax: 64 * MiB,
   /** Window of a new forwarded connection: one full write. Both sides count on this value, so it never changes. */
   streamWindowBytesMin: 64 * KiB,
-  /** Windows of the forwarded connections between two nodes that carry data at the same time, as long as each has the smallest one: enough for 300 Mbit/s at a round trip of 50 ms. With more, heartbeats would wait too long on a slow line. */
+  /**
+   * The combined windows of the active forwarded connections between two nodes, although each gets at least the minimum: enough for 300
+   * Mbit/s at a round trip of 50 ms. With more, heartbeats would wait too long on a slow link.
+   */
   streamWindowBytesMax: 2 * MiB,
   /** Round trip above which a machine counts as far away: more than a LAN or a busy machine needs, less than a way to another town. Such a machine votes only if there are too few others, and gets more time before it counts as dead. */
   nearRoundTripMsMax: 10,
-  /** Network interfaces to which an owner can agree: a machine has two or three, and each has two or three addresses. */
+  /** Network interfaces that an owner can approve: a machine has two or three, and each has two or three addresses. */
   interfacesMax: 16,
   /** Addresses at which one peer is dialled: those that it announces, and as many that it had before or that were found for it. The rest is left out. */
   dialAddressesMax: 32,
   /** Addresses that a peer has stopped announcing, and at which it is still dialled. The oldest one is forgotten. */
   formerAddressesMax: 4,
-  /** Machines of a tailnet that are dialled for one member because they have its name. The rest is left out. */
+  /** Tailnet machines that are dialled for one node because they have its name. The rest are left out. */
   namesakesMax: 4,
   /** Connections of a node. libp2p closes the least valuable ones above the limit. The node itself keeps fewer than this, so that libp2p never has to. */
   connectionsMax: 300,

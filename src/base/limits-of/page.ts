@@ -4,7 +4,7 @@ import { KiB, MiB } from '../units.ts'
 export const PAGE_LIMITS = {
   /** Browsers that are signed in. Above the limit, the browser that was unused for longest is signed out. */
   pageKeysMax: 32,
-  /** Links that were made and not opened yet. Above the limit, the oldest one ends. */
+  /** Sign-in links that have not been opened yet. Above the limit, the oldest one expires. */
   pageCodesMax: 32,
   /** Time in which a link must be opened: enough to fetch a phone. */
   pageCodeMsMax: 120_000,

@@ -1,14 +1,14 @@
-/** The part of the limits about rules and their messages. */
+/** The part of the limits about reaction rules and their notifications. */
 export const REACTION_LIMITS = {
   /** Rules in `populi.toml`, and as many channels. A file with more is refused with `reaction.invalid`. */
   rulesMax: 64,
-  /** Rules that may cause one another in a row. The next one is skipped. */
+  /** The longest chain of rules that trigger one another. The next rule is skipped. */
   ruleChainMax: 3,
   /** Times that a rule may fire within a minute. One more mutes it, and its channels are told so. */
   ruleFiringsPerMinuteMax: 10,
   /** How long a rule is muted after it has fired too often. */
   ruleFloodMuteMs: 3_600_000,
-  /** The longest time in a rule, and for which rules can be muted. A longer one is refused. */
+  /** The longest duration in a rule, and the longest mute. A longer one is refused. */
   ruleSpanMsMax: 366 * 86_400_000,
   /** Cooldowns, lasting faults and handled events that a node remembers, of each kind. Above the limit, the oldest is forgotten. */
   ruleMemoryMax: 2000,

@@ -4,6 +4,6 @@ export const ROLLOUT_LIMITS = {
   canarySessionsMax: 256,
   /** Stages that `populi rollout compare` shows. Above the limit, the oldest one after the time before the rollout is dropped. */
   rolloutStagesMax: 16,
-  /** The newest cancels of a stage, from which its 95th percentile is taken. */
+  /** The most recent cancellations of a stage that are kept to compute its 95th percentile. */
   stageCancelsMax: 200,
 } as const

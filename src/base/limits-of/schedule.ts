@@ -1,6 +1,6 @@
 import { KiB } from '../units.ts'
 
-/** The part of the limits about schedules. Replicas decide by the first six, so a change of one needs a feature. */
+/** The part of the limits about schedules. Replicas apply the log by the first six, so changing one needs a protocol feature. */
 export const SCHEDULE_LIMITS = {
   /** Schedules of one mesh. A long crontab has a few dozen lines. Above the limit, a new one is refused. */
   schedulesMax: 200,
@@ -16,7 +16,7 @@ export const SCHEDULE_LIMITS = {
   scheduleRunsKeptMax: 14,
   /** The longest time for which a missed run can still catch up: enough for a yearly schedule. */
   scheduleLateMsMax: 366 * 86_400_000,
-  /** Missed times that the leader counts one by one, which takes it some milliseconds. More are shown as "1000 or more". */
+  /** Missed due times that the leader counts one by one, which takes some milliseconds. More are shown as "1000 or more". */
   scheduleMissedCountedMax: 1000,
   /** A leader whose clock differs by this much from those of most voters begins no runs, and hands over to one of them. */
   scheduleClocksApartMsMax: 60_000,

@@ -12,6 +12,9 @@ export const SECRETS_LIMITS = {
   envFileBytesMax: 256 * KiB,
   /** The shortest value that is masked in output. Env files also have values such as `1` and `true`, and masking these would make output unreadable. */
   maskedSecretCharsMin: 8,
-  /** How long output waits when its end could be the beginning of a secret. Then it is passed on, unless it is more than half of the value, so that prompts and echoes appear. */
+  /**
+   * How long output is held back when its end could be the start of a secret. Then it is released so that prompts and echoes appear,
+   * unless it matches more than half of the secret.
+   */
   maskHoldMsMax: 100,
 } as const

@@ -39,6 +39,6 @@ export const STORE_LIMITS = {
   /** Time between two checks that the data directory still exists. A check takes some microseconds. */
   folderPollMs: 5000,
 
-  /** Damages that `populi store check` lists for people. `--json` lists all of them. */
+  /** Corruptions that `populi store check` lists in its text output. `--json` lists all of them. */
   damageShownMax: 24,
 } as const

@@ -10,7 +10,7 @@ export const WAKE_LIMITS = {
   wakeSendersMax: 16,
   /** Time between two magic packets of one node for one machine. Requests within it share the earlier packet. */
   wakePacketGapMsMin: 2000,
-  /** Time after its start in which a node wakes no machine for work, because it has not yet heard which ones are awake. */
+  /** Time after startup in which a node wakes no machine for work, because it does not know yet which machines are awake. */
   wakeAfterStartMsMin: 5000,
   /** The shortest idle time before a suspend. It is longer than `sleepLockLingerMsMax`, so that the node's own lock is gone. */
   idleSleepMsMin: 60_000,

@@ -4,13 +4,13 @@ import { KiB } from '../units.ts'
 export const WORDS_LIMITS = {
   /** Three words are valid for 15 minutes: enough to walk to the other machine. After that, or when their invite has been used, `populi invite` shows new ones. */
   wordsValidMs: 15 * 60_000,
-  /** Exchanges with three words that end without the right ones. After them the words are void, so a neighbour has this number of guesses at 1 in 8.6 billion. */
+  /** Failed attempts to join with three words. After them the words are invalid, so an attacker on the network has this many guesses at 1 in 8.6 billion. */
   wordsGuessesMax: 5,
   /** How often `populi invite` replaces words that are void because of wrong guesses. After that, only the long invite works. */
   wordsReplacedMax: 3,
   /** Requests per minute and address that concern three words. A machine that joins sends two. Above the limit, they are refused with `enrol.rate_limited`. */
   wordsRequestsPerMinuteMax: 30,
-  /** A request of an exchange has less than 300 bytes. A larger one is refused with `limit.exceeded`. */
+  /** One request of the three-word exchange, normally under 300 bytes. A request above the limit is refused with `limit.exceeded`. */
   wordsRequestBytesMax: KiB,
   /** The invite that a machine receives for three words. An invite with eight URLs of maximum length has 2400 characters. */
   wordsInviteBytesMax: 8 * KiB,

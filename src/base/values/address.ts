@@ -19,10 +19,10 @@ export const listenKind: ValueKind<string> = wordKind('an IPv4 or IPv6 address, 
   return new Refused(/^[a-z][\w.-]*$/i.test(host) ? 'host names are not looked up' : undefined)
 })
 
-/** The whole range works on every machine, whatever its interfaces list. */
+/** All of 127.0.0.0/8 counts, whatever addresses the machine's interfaces list. */
 export const isLoopback = (address: string): boolean => /^(127\.|::1$|::ffff:127\.)/i.test(address)
 
-/** Listening on it means listening on every interface. */
+/** A wildcard address listens on every interface. */
 export const isWildcard = (address: string): boolean => address === '0.0.0.0' || address === '::'
 
 /** Splits an address. `host` has no brackets and no final dot. */

@@ -1,7 +1,7 @@
 import { nearest } from './nearest.ts'
 import { Refused, type ValueKind, wordKind } from './value.ts'
 
-/** One of `words`, in capital or small letters. Of words that differ only in case, the exact one wins. */
+/** One of `words`, ignoring case. If several words differ only in case, the exact match wins. */
 export function choiceKind<Word extends string>(words: readonly Word[]): ValueKind<Word> {
   return wordKind(`one of ${words.join(', ')}`, (text) => {
     const typed = text.toLowerCase()

@@ -105,6 +105,6 @@ export function durationText(ms: number): string {
   return parts.join(' ')
 }
 
-/** A span of time whose setting ends in `Ms`. */
+/** A duration for a setting whose name ends in `Ms`, so a bare number means milliseconds. */
 export const spanKind = (minMs: number, maxMs: number): ValueKind<number> =>
   durationKind({ minMs, maxMs, takesMs: true })

@@ -2,7 +2,7 @@ import { CodedError } from '../errors.ts'
 import { plainText } from './value.ts'
 
 /**
- * Finds the name that a person typed among `names`. An exact match wins. Otherwise capital and small letters are the same.
+ * Finds the name that the user entered among `names`. An exact match wins; otherwise case is ignored.
  * @throws CodedError `input.invalid` when several names match.
  */
 export function nameAmong<Name extends string>(typed: string, names: Iterable<Name>): Name | undefined {

@@ -1,6 +1,6 @@
 import { Refused, type ValueKind, wordKind } from './value.ts'
 
-/** Whole numbers in rising order, as the first and last of each run of them. */
+/** Ascending integers, stored as inclusive ranges. */
 export type Ranges = readonly (readonly [first: number, last: number])[]
 
 export const sizeOfRanges = (ranges: Ranges): number =>
@@ -19,7 +19,7 @@ export function rangesOf(numbers: readonly number[]): Ranges {
   return ranges
 }
 
-/** @param number is not in the ranges yet. The search begins at their end. */
+/** @param number must not be in the ranges yet. The search starts from the last range. */
 export function withNumber(ranges: Ranges, number: number): Ranges {
   const at = ranges.findLastIndex(([first]) => first < number)
   const [before, after] = [ranges[at], ranges[at + 1]]

@@ -3,41 +3,35 @@ import type { ValueKind } from './value.ts'
 export interface Setting<Value> {
   /** Path in `populi.toml`: `peer.port` is `port` in the table `[peer]`. */
   readonly key: string
-  /** Environment variables. The first one that is set and not blank counts. `VOX_…` are names of the older `populi`. */
+  /** Environment variables. The first one that is set and not blank wins. `VOX_…` are the names of the legacy server. */
   readonly env: readonly string[]
   /** Flag of `populi up`, without the dashes. */
   readonly flag: string
   readonly kind: ValueKind<Value>
   readonly default: Value
-  /** For people, when the default is more than a value. */
+  /** Describes the default to users when it is not a plain value. */
   readonly defaultText?: string
   readonly doc: string
-  /** Its value in `populi.toml` is a table, whose keys are no settings. */
+  /** The setting's value in `populi.toml` is a table whose keys are not settings themselves. */
   readonly isTable?: true
-  /**
-   * The older `populi` moved a number from the environment into this range instead of refusing it. The environment, and
-   * only the environment, still does.
-   */
+  /** A number from the environment is clamped to this range instead of refused, as in the legacy server. Other sources are not clamped. */
   readonly environmentClamp?: readonly [min: number, max: number]
-  /**
-   * Reads the variables `VOX_…` like the older `populi`, which ignored every value that it did not understand. Returns
-   * `undefined` for such a value. This applies to these names only.
-   */
+  /** Parses only the `VOX_…` variables. Returns `undefined` for a value that the legacy server did not understand and so ignored. */
   readonly older?: (raw: string) => string | undefined
 }
 
-/** Settings by the names that they have in programs. */
+/** Settings, keyed by their names in code. */
 export type Settings = Readonly<Record<string, Setting<unknown>>>
 export type ValuesOf<Table extends Settings> = {
   readonly [Name in keyof Table]: Table[Name] extends Setting<infer Value> ? Value : never
 }
 
-/** A part that adds to `populi.toml`. */
+/** A module that adds settings to `populi.toml`. */
 export interface SettingsOwner {
   readonly settings?: Settings
-  /** Tables of the file that it reads by itself. */
+  /** Tables of the file that the module parses itself. */
   readonly tables?: readonly string[]
-  /** Variables that it sets for commands. A node that inherits one does not warn of it. */
+  /** Environment variables that the module sets for commands. A node that inherits one does not warn about it. */
   readonly variables?: readonly string[]
 }
 
@@ -51,6 +45,6 @@ export const olderTrimmedNumber = (raw: string): string | undefined => olderNumb
 
 export const olderText = (raw: string): string => raw
 
-/** The older `populi` had other defaults for some switches, so only an explicit 0 or false in their variables counts. */
+/** The legacy server had other defaults for some switches, so only an explicit 0 or false in their variables counts. */
 export const olderOff = (raw: string): string | undefined =>
   /^(0|false)$/i.test(raw.trim()) ? 'off' : undefined

@@ -11,9 +11,9 @@ const DAY_MS = 24 * 60 * MINUTE_MS
 interface TimeBounds {
   /** The current time in milliseconds since 1970. Without it, a time must have a date, because a setting is read again at each start. */
   readonly now?: number
-  /** Accept only times in the future or only in the past. A time of day without a date is the next one, and with `past` the last one. */
+  /** Accept only future or only past times. A time of day without a date means its next occurrence, or with `past` its latest. */
   readonly in?: 'future' | 'past'
-  /** The difference between local time and UTC at a time. */
+  /** The UTC offset of local time at a given instant, in minutes. */
   readonly zoneMinutesAt?: (unixMs: number) => number
 }
 
@@ -99,7 +99,7 @@ function calendarDay(date: string): number | Refused {
   return Date.UTC(year, month - 1, day)
 }
 
-/** The same for `today`, `tomorrow`, `yesterday`, and for a time of day without a date. */
+/** Like `calendarDay`, for `today`, `tomorrow`, `yesterday`, or a time of day without a date. */
 function dayFromNow(
   word: string | undefined,
   clockMs: number,
@@ -160,7 +160,7 @@ function zoneText(minutes: number): string {
 
 const twoDigits = (value: number): string => String(value).padStart(2, '0')
 
-/** The possible meanings of a date with the year at its end. */
+/** Suggests the possible ISO forms of a date that was written with the year last. */
 function readingsOf(text: string): string | undefined {
   const [, first = '', , second = '', year] = /^(\d{1,2})([-/.])(\d{1,2})\2(\d{4})\b/.exec(text) ?? []
   if (year === undefined) return undefined

@@ -15,7 +15,7 @@ export interface ValueKind<Value> {
 
 /** The result of reading an invalid value. */
 export class Refused {
-  /** Tells what is wrong, or suggests a correction. `undefined` when `accepts` says enough. */
+  /** Says what is wrong, or suggests a correction. `undefined` when `accepts` says enough. */
   readonly why: string | undefined
 
   constructor(why?: string) {
@@ -34,7 +34,7 @@ export function wordKind<Value>(accepts: string, read: (text: string) => Value |
   }
 }
 
-/** A kind whose values are texts, which are kept except for the space around them. */
+/** A kind for free text, which is only trimmed. */
 export function textKind(accepts: string, charsMax = Number.MAX_SAFE_INTEGER): ValueKind<string> {
   return {
     accepts,
@@ -65,7 +65,7 @@ export function textOf(given: unknown): string | undefined {
 const notOneValue = (given: unknown): Refused =>
   new Refused(Array.isArray(given) ? 'it takes one value, not a list' : undefined)
 
-/** A kind that accepts the same texts, or those that `map` does not refuse, and converts their value. */
+/** Converts the values of `kind` with `map`, which may also refuse them. */
 export function mapKind<From, To>(kind: ValueKind<From>, map: (value: From) => To | Refused): ValueKind<To> {
   return {
     accepts: kind.accepts,
@@ -119,8 +119,8 @@ function cut(text: string): string {
 const QUOTED = /^(?:"([^"]*)"|'([^']*)'|`([^`]*)`|[“„”]([^“„”]*)[“”]|[‘‚’]([^‘‚’]*)[‘’])$/
 
 /**
- * The text without differences that its writer cannot see. Pasted text can contain full-width letters, non-breaking spaces, invisible characters and quotes.
- * `docker --env-file` also leaves quotes in the values of variables.
+ * Normalizes differences that the user cannot see. Pasted text can contain full-width letters, non-breaking spaces, invisible characters
+ * and quotes. `docker --env-file` also leaves quotes in the values of variables.
  */
 export function plainText(text: string): string {
   const visible = text.normalize('NFKC').replace(/\p{Cf}/gu, '')
@@ -130,7 +130,7 @@ export function plainText(text: string): string {
     .replace(/(?<=.)\.$/, '')
 }
 
-/** Removes the space and one pair of quotes around a text. */
+/** Removes surrounding whitespace and one pair of quotes. */
 export function unquoted(text: string): string {
   const trimmed = text.trim()
   return (

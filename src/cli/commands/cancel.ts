@@ -38,7 +38,7 @@ async function cancel(cli: Cli, id: string, force: boolean): Promise<number> {
   try {
     const ended = await cli.client.cancel(await cli.task(id, true), force ? { force } : undefined)
     await cli.answer(ended, (task) => endText(task))
-    // The node decides about the results when the task has ended.
+    // Fetch the task again, because the node decides what happens to result files only after the task has ended.
     const settled =
       ended.folder && !cli.json ? await cli.client.task(ended.taskId).catch(() => ended) : undefined
     for (const remark of settled ? homeRemarks(settled) : []) await cli.say(`populi: ${remark}\n`)

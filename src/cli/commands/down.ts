@@ -21,7 +21,7 @@ export function addDown(cli: Cli, program: Command): void {
       const isService = service?.dataDir === cli.dataDir
       const isServed = isService && service.state !== 'stopped' && service.state !== 'failed'
       const { stops, runningHere } = await whatStops(cli)
-      // The service comes first, because it would start the node again.
+      // Stop the service first, or it would restart the node.
       if (isServed) await cli.deps.service.stop()
       await stopNode(cli, isServed)
       const startsAtBoot = isService && service.startsAtBoot
@@ -36,7 +36,7 @@ export function addDown(cli: Cli, program: Command): void {
   })
 }
 
-/** The work that needs this machine to be on. A node that cannot tell is stopped all the same. */
+/** The work that needs this machine to be on. A failed query must not keep the node from being stopped. */
 async function whatStops(cli: Cli): Promise<{ stops: readonly { message: string }[]; runningHere: number }> {
   try {
     const { nodeId, runningHere } = await cli.client.status()
@@ -55,7 +55,7 @@ function stopsText(stops: readonly { message: string }[]): string {
   return ` This needed it: ${named.join('; ')}${more}.`
 }
 
-/** @throws CodedError `node.not_running`, unless the service has just stopped it */
+/** @throws CodedError `node.not_running`, unless the service has just stopped the node */
 export async function stopNode(cli: Cli, isStopped: boolean): Promise<void> {
   try {
     await cli.client.stop()

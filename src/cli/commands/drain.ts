@@ -76,7 +76,7 @@ export async function untilDrained(cli: Cli, order: OrderView): Promise<void> {
     if (isOver) throw new CodedError('drain.unfinished', { node: name, state: stateOf(node) })
     before = node
     const state = stateOf(node)
-    // The record of a node follows its confirmation a moment later.
+    // A node's record is updated a moment after the node has confirmed the order.
     const isStale = confirmed.includes(name) && isThere(node) && !node.orders.isFollowed
     if (state !== said && !isStale) await cli.say(`${name}: ${state}${timeLeft(drainDeadlineUnixMs, now)}.\n`)
     said = state

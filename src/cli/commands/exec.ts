@@ -23,13 +23,13 @@ export function addExec(cli: Cli, program: Command): void {
     run: async ({ tty, ...options }, [id = '', ...words]) => {
       const variables = await variablesOf(cli.io, options)
       await refuseForOlderNode(cli, variables)
-      // The separator stays in the arguments when another one stands before it.
+      // Commander keeps `--` in the arguments when a positional argument precedes it.
       const argv = words[0] === '--' ? words.slice(1) : words
       const task = await cli.client.task(await cli.task(id))
       if (task.state !== 'running')
         throw new CodedError('task.not_running', { taskId: task.taskId, state: task.state })
       refuseGroup(task)
-      // A node of an older version does not name the execution.
+      // An older node does not report the execution id.
       const inside = task.execution ?? `${task.taskId}-${task.leaseId ?? 'local'}`
       const request = { argv, ...variables, on: task.node, inside }
       if (tty === true) {

@@ -53,7 +53,7 @@ export async function isAgreed(cli: Cli, text: string, question: string, about: 
       got: about,
       accepts: '--yes as well, because this cannot be taken back',
     })
-  // Loaded only here, because they would slow every command down.
+  // Imported lazily, because these modules would slow down the start of every command.
   const [{ yesOrNo }, { Terminal }] = await Promise.all([
     import('../setup/questions.ts'),
     import('../setup/terminal.ts'),

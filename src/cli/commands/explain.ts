@@ -25,7 +25,7 @@ export function addExplain(cli: Cli, program: Command): void {
   }).argument('<id>', 'id or name of the task, or `last`, or name of a model')
 }
 
-/** A model comes before a task of the same name, as it did before tasks had names. @returns `undefined` when a feature has answered. */
+/** For compatibility, a model takes precedence over a task of the same name. @returns `undefined` when a feature has handled the name. */
 async function taskOrOther(cli: Cli, typed: string): Promise<TaskId | undefined> {
   if (/^\d*$/.test(typed)) return cli.task(typed)
   try {

@@ -57,7 +57,7 @@ export function addInvite(cli: Cli, program: Command): void {
     )
 }
 
-/** The node waits some seconds for a leader in each try. A longer call could not be told from a node that hangs. */
+/** Retries in short calls, each of which waits some seconds for a leader. One long call would look like a hung node. */
 async function inviteWithRetries(cli: Cli, request: InviteRequest): Promise<InviteView> {
   for (let tries = 1; ; tries += 1) {
     try {

@@ -13,7 +13,7 @@ import { enrolled } from './init.ts'
 export const AT =
   'address of the machine that shows the three words, if it is not on the same network: HOST or HOST:PORT'
 
-/** Enough for a large log over a slow line. */
+/** Long enough to catch up with a large Raft log over a slow link. */
 const READY_WITHIN_MS = 300_000
 
 interface JoinOptions {

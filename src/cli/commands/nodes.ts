@@ -34,7 +34,7 @@ interface Row extends NodeView {
 
 async function rowsOf(cli: Cli, nodes: readonly NodeView[]): Promise<readonly Row[]> {
   const askAll = () => Promise.all(cli.features.map((feature) => feature.runningTasks?.(cli) ?? []))
-  // The names come from the other machines, and nodes before version 0.3 cannot ask for them.
+  // Task names come from the other machines, and nodes before version 0.3 cannot fetch them.
   const [gpus, told] = await Promise.all([
     cli.client.gpus().catch(() => []),
     nodes.some(({ runningTasks }) => runningTasks > 0) ? unlessSlow(askAll()) : undefined,

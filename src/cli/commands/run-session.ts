@@ -23,7 +23,7 @@ type StateEvent = Extract<RunEvent, { type: 'state' }>
 /** The exit code of errors that say that the node is gone. */
 const EXIT_UNAVAILABLE = 5
 
-/** These steps usually take milliseconds, and are only told with an unusual reason. */
+/** These states usually last milliseconds, so they are printed only when their reason is unusual. */
 const BEFORE_START: ReadonlySet<string> = new Set(['queued', 'placing', 'leasing', 'offered'])
 const USUAL_REASONS: ReadonlySet<string> = new Set<Reason>([
   'requested_node',
@@ -34,7 +34,7 @@ const USUAL_REASONS: ReadonlySet<string> = new Set<Reason>([
 interface SessionOptions {
   readonly quiet: boolean
   readonly input: PassedInput | undefined
-  /** The keys that are typed in the window of a command with a terminal. */
+  /** Keystrokes from the local terminal, for a command that has a remote terminal. */
   readonly keys?: AsyncIterable<Uint8Array> | undefined
   readonly terminal?: HomeTerminal | undefined
 }
@@ -48,7 +48,7 @@ export class RunSession {
   /** Aborting it closes the connection, and the node then cancels the task. */
   private readonly leave = new AbortController()
   task: TaskId | undefined
-  /** Output that was printed here. */
+  /** Bytes of the task's output printed so far. */
   shownBytes = 0
   /** The last signal that interrupted this program. */
   private interruptedBy: EndingSignal | undefined
@@ -144,7 +144,7 @@ export class RunSession {
     this.leave.abort()
   }
 
-  /** One line stays, and on a terminal the progress follows below it. */
+  /** Prints one permanent line for an image pull. On a terminal, a progress line follows below it. */
   private async tellPull({ image, engine, line }: Extract<RunEvent, { type: 'pull' }>): Promise<void> {
     if (line !== '') return await this.filesLine.replace(line)
     await this.filesLine.clear()
@@ -173,7 +173,7 @@ export class RunSession {
       case 'state':
         return this.tellState(event)
       case 'result':
-        // With a terminal, the screen of the command is left first.
+        // With a terminal, the result is printed later, after the local terminal has been restored.
         return this.terminal === undefined ? this.tellResult() : undefined
       case 'input-unused':
         return this.tell(
@@ -196,13 +196,13 @@ export class RunSession {
     this.terminal?.onResized((size) => void client.window(task, size).catch(() => undefined))
   }
 
-  /** Leaves a command that does not answer any more. The node cancels it. */
+  /** Disconnects from an unresponsive command. The node then cancels it. */
   leaveNow(): void {
     this.interruptedBy = 'SIGHUP'
     this.leave.abort()
   }
 
-  /** Whether the command had no chance to leave its terminal in order. */
+  /** Whether the command ended without a chance to restore its terminal modes. */
   get isCutOff(): boolean {
     return this.interruptedBy !== undefined || this.result?.exitCode === undefined
   }
@@ -214,7 +214,7 @@ export class RunSession {
       const error = toCodedError(thrown)
       // After an update, the old node still runs until it is started again.
       const isOldNode = error.code === 'wire.unknown_type'
-      // Keys are passed on again when the node is back.
+      // No error is shown for a terminal, because forwarding of keys resumes when the node is back.
       if (this.terminal !== undefined && !isOldNode) return
       const why = isOldNode ? 'the running node has an older version: start it again' : error.message
       this.remark(`standard input was not passed on: ${printable(why)}`, 'red', true)
@@ -253,7 +253,7 @@ export class RunSession {
     if (risk !== undefined) await this.tell(risk, 'yellow')
   }
 
-  /** The reason why another machine lost the task, if the task now starts on the machine of this event. */
+  /** If this event restarts the task on a different machine, returns why the previous machine lost it. */
   private lossBefore(event: StateEvent): string | undefined {
     if (event.state === 'fallback') this.givenUp ??= event
     if (event.state !== 'running') return undefined
@@ -287,7 +287,7 @@ export class RunSession {
     if (!this.quiet) await this.tellLeft()
   }
 
-  /** Names the processes that ended only because the command did. */
+  /** Lists the leftover processes that were ended when the command exited. */
   async tellLeft(): Promise<void> {
     const { node = 'NODE' } = this.result ?? {}
     const left = this.result && leftText(this.result)
@@ -315,10 +315,13 @@ export function jsonOutput({ type, stream, chunk }: Extract<RunEvent, { type: 'o
   return { type, stream, base64: Buffer.from(chunk).toString('base64') }
 }
 
-/** Warns of long work far away that would be lost as a whole; `undefined` when there is no such risk, or the task has no node yet. */
+/**
+ * A warning for training without checkpoints over an overlay or in the cloud, where a failure loses all work. `undefined` otherwise, or
+ * if the task has no node yet.
+ */
 export async function trainingRisk(cli: Cli, request: RunRequest, id: TaskId): Promise<string | undefined> {
   if (request.demand?.workType !== 'training' || request.folder?.checkpoint !== undefined) return undefined
-  // The task goes on without this warning.
+  // A failed lookup only skips the warning; the task continues.
   const { node, surface } = (await cli.client.task(id).catch(() => undefined)) ?? {}
   if (surface !== 'overlay' && surface !== 'cloud') return undefined
   return `a lost connection to ${node}, or the loss of that machine, costs all work of the task; \`--checkpoint FOLDER\` prevents that`

@@ -55,7 +55,7 @@ export function addRun(cli: Cli, program: Command): void {
         cli.exitCode = await runOnTerminal(cli, request, options.quiet)
         return
       }
-      // Commands on several machines get no input, and the node refuses an explicit wish for it.
+      // Groups and arrays get no standard input. An explicit `--interactive` is passed on so that the node refuses it.
       const hasInput = (request.machines ?? request.array) === undefined || options.interactive === true
       const input = hasInput ? await cli.io.passedInput(options.interactive === true) : undefined
       const session = new RunSession(cli, { quiet: options.quiet === true, input })

@@ -1,4 +1,4 @@
-/** `populi service` runs the node in the background, from the start of the machine on. */
+/** `populi service` runs the node in the background and starts it at boot. */
 
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
@@ -31,7 +31,7 @@ function addInstall(cli: Cli, service: Command): void {
       'The node comes back after a failure. It runs with your account, and its commands find the programs that this shell and your login shell find. Its settings are in populi.toml in the data directory. Run the command again to bring the service up to date.',
     examples: ['populi service install'],
     run: async () => {
-      // Such a service could never start. The installation reports all other faults of the folder.
+      // The service of a node that has left its mesh could never start. `install` reports all other problems of the folder.
       await cli.deps.readMembership(cli.dataDir).catch((thrown: unknown) => {
         if (thrown instanceof CodedError && thrown.code === 'node.left') throw thrown
       })
@@ -110,7 +110,7 @@ interface LastFailure {
   readonly message: string
 }
 
-/** systemd forgets a failure with the next start, and the node's own events keep it. */
+/** systemd forgets a failure at the next start, so earlier failures are read from the node's events. */
 async function lastFailureOf(cli: Cli, view: ServiceView): Promise<LastFailure | undefined> {
   if (view.failure !== undefined) return { atUnixMs: view.sinceUnixMs ?? cli.io.now(), message: view.failure }
   if (view.state !== 'running') return undefined
@@ -149,16 +149,15 @@ function renderService(cli: Cli, view: ServiceView, lastFailure: LastFailure | u
   )
 }
 
-/** The account that runs the command, or what a shell replaces by it. */
+/** The current user name, or the literal `$USER` for the shell to expand. */
 export const userOf = ({ env }: Cli['io']): string => env['USER'] ?? '$USER'
 
-/** Only root may let the services of an account run without a login, unless polkit allows it to the account. */
+/** Advises how to enable lingering, so that the service runs without a login. That needs root, unless polkit allows it. */
 export function bootAdvice({ io }: Cli, { startsAtBoot }: ServiceView): string {
   if (startsAtBoot) return ''
   return `${sentencesOf(new CodedError('service.not_at_boot', { user: userOf(io) }))}\n`
 }
 
-/** Lets a node finish its tasks before something that ends it, such as a restart. */
 const POLL_EVERY_MS = 1000
 
 /**
@@ -202,7 +201,7 @@ const sayHeld = (cli: Cli, node: string): Promise<void> =>
     `${node} stays in maintenance. When it runs again, \`populi admin maintenance ${node} --off\` gives it tasks.\n`,
   )
 
-/** Commands of `populi run` end with the node on which they were typed, wherever they run. */
+/** Waits for the `populi run` tasks submitted on this node, because they end with it wherever they run. */
 async function untilDetached(cli: Cli, dataDir: string): Promise<undefined> {
   for (let said = 0; ; ) {
     const tasks = await cli.deps.connect(dataDir, CORE_CALLS).tasks()

@@ -9,10 +9,10 @@ import { addTaskFlags, buildRequest, type TaskFlags } from '../task-request.ts'
 import { runOnTerminal } from '../terminal-session.ts'
 import { withVariables } from '../variable-options.ts'
 
-/** The node gives every command the shell of its account. */
+/** The node sets `$SHELL` for every command to the shell of its account. */
 const LOGIN_SHELL = ['sh', '-c', 'exec "$SHELL" -l'] as const
 
-/** An image tells no shell. */
+/** A container image does not define a login shell, so try bash and then sh. */
 const IMAGE_SHELL = ['sh', '-c', 'exec "$(command -v bash || echo sh)" -l'] as const
 
 export function addShell(cli: Cli, program: Command): void {
@@ -52,10 +52,10 @@ export function addShell(cli: Cli, program: Command): void {
   addTaskFlags(cli, command, 'shell')
 }
 
-/** A shell prints nothing while it waits for its machine or GPU, and sees no GPU unless it asks for one. */
+/** Explains two surprises: a shell is silent while it waits for its machine or GPU, and sees no GPU unless it requests one. */
 async function printHints(cli: Cli, { on, demand }: RunRequest): Promise<void> {
   const request = { argv: LOGIN_SHELL, env: {}, on, demand, cwd: undefined, timeoutMs: undefined }
-  // The shell itself reports what is wrong with the request.
+  // Errors are ignored here, because starting the shell reports them.
   const plan = await cli.client.plan(request).catch(() => undefined)
   if (plan === undefined) return
   const isAsleep = plan.reason === 'worker_asleep' || plan.reason === 'worker_not_woken'

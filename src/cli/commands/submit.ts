@@ -38,7 +38,7 @@ function keptText({ taskId, submitter, needsThisNode }: TaskView): string | unde
   return `this machine has to stay on until ${submitter} has the task; \`populi task ${taskId}\` shows that`
 }
 
-/** Says which machines have to stay on for a task of this one. */
+/** Says which machines have to stay on for a task that this machine keeps. */
 function needText(task: TaskView, { on, retries = 0, folder }: RunRequest): string | undefined {
   const { needsThisNode, state, node, reason, waits, members, bound, endsWithinMs = 0 } = task
   if (state === 'leasing' && members === undefined)
@@ -63,7 +63,7 @@ function needText(task: TaskView, { on, retries = 0, folder }: RunRequest): stri
 const NO_INPUT =
   'warning: the command does not get the standard input of `populi submit`; put it into a file, or use `populi run`'
 
-/** Says that the task will never start, because one that it comes after has ended without success. */
+/** Says that the task will never start, because an `--after` dependency has failed or was cancelled. */
 async function doomText(cli: Cli, { after = [] }: RunRequest): Promise<string | undefined> {
   for (const { taskId: id } of after.filter(({ anyEnd }) => !anyEnd)) {
     const { state } = await cli.client.task(id)
@@ -145,7 +145,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       const task = await cli.client.submit(request)
       await cli.answer(task, idLine)
       const isUnplaced = task.state === 'failed' && task.node === undefined && task.error !== undefined
-      // For other requirements, scripts rely on the exit code 0 of version 0.2.
+      // Only tasks with a reservation fail the command. For other unplaced tasks, scripts rely on exit code 0, as in version 0.2.
       if (isUnplaced && reservationOf(request.demand?.resources) !== undefined)
         cli.exitCode = exitCodeOf(task)
       if (cli.json) return
@@ -226,7 +226,7 @@ async function giveUp(cli: Cli, id: TaskId): Promise<void> {
 
 const POLL_EVERY_MS = 250
 
-/** Stays until this machine may sleep, or until the task has to wait for a node. Ctrl-C ends only this, not the task. */
+/** Shows upload progress until this machine may sleep or the task has to wait for a node. Ctrl-C does not cancel the task. */
 async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }: TaskView): Promise<void> {
   if (first === 'running') return
   const line = new FilesLine(cli.io)
@@ -244,7 +244,7 @@ async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }
   }
 }
 
-/** Stays until the keeper has answered. Ctrl-C ends only this, not the hand-over. */
+/** Shows progress until the keeper has answered. Ctrl-C does not cancel the hand-over. */
 async function followHandOver(cli: Cli, first: TaskView, request: RunRequest): Promise<void> {
   if (first.needsThisNode === undefined) return
   const line = new FilesLine(cli.io)

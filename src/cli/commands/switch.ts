@@ -5,7 +5,7 @@ import { SWITCH_NAMES, type SwitchChange, type SwitchesView } from '../../node/c
 import { addCommand, type Cli } from '../command.ts'
 import { changeText, switchesTable } from '../render/switches.ts'
 
-/** The exit code when a setting keeps a switch off, or a machine will not follow. */
+/** The exit code when a setting keeps a switch off, or a machine will not apply the change. */
 const EXIT_WITHOUT_EFFECT = 1
 
 export type Reach = Pick<SwitchChange, 'everywhere' | 'now'>

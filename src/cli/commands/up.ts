@@ -103,7 +103,7 @@ async function start(cli: Cli, options: UpOptions, known: readonly Flag[]): Prom
   return startOrSetUp(cli, options, settings, (all, onReady) => upDetached(cli, wordsOf(all, known), onReady))
 }
 
-/** The options of `up` that say the same. */
+/** Converts settings back into command-line options of `up`. */
 const wordsOf = (settings: ConfigFlags, known: readonly Flag[]): readonly string[] =>
   known.flatMap(({ name, option }) => {
     const value = settings[name]

@@ -21,7 +21,7 @@ export function addWait(cli: Cli, program: Command): void {
     .option('-q, --quiet', 'print nothing')
 }
 
-/** A person who waits for a machine that is off should hear that. */
+/** Warns the user if the task's worker or keeper is unreachable. */
 export async function sayIfAway(cli: Cli, id: TaskId): Promise<void> {
   if (cli.json || !cli.io.stderr.isTerminal) return
   const task = await cli.client.task(id)

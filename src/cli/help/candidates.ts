@@ -56,7 +56,7 @@ async function placeAfter(program: Command, words: readonly string[]): Promise<P
       place.command = inner
       await commandTexts.get(inner)?.loadOptions?.()
     } else if (command !== program || word !== 'help') {
-      // The options after the name of a program are its own.
+      // Options after the program name belong to that program, not to populi.
       if (command.registeredArguments[place.operands]?.name() === 'command') place.takesOptions = false
       place.operands += 1
     }

@@ -25,7 +25,7 @@ export type Values =
   | readonly Candidate[]
   | ((clientOf: <Of extends Calls>(calls: Of) => Client<Of>, io: CliIo) => Promise<readonly Candidate[]>)
 
-/** The newest first. */
+/** Completes the ids of matching tasks, newest first. */
 export const taskValues =
   (fits: (task: TaskView) => boolean): Values =>
   async (clientOf) =>
@@ -45,11 +45,11 @@ export interface CommandText {
   readonly examples: readonly string[]
   /** The options that `--help` shows without `--all`. By default it shows all. */
   readonly usualOptions?: readonly string[]
-  /** By name of the argument or by `--option`, where the placeholder does not tell (see candidates.ts). */
+  /** Completion values, keyed by argument name or `--option`, where the placeholder does not imply them (see candidates.ts). */
   readonly values?: Readonly<Record<string, Values>>
   /**
-   * Names that people know from other programs, such as `kill`. Each function turns the typed arguments into those of this command, or
-   * returns `undefined` if they do not fit it.
+   * Command names from other programs, such as `kill`, for "did you mean" hints. Each function converts the user's arguments for this
+   * command, or returns `undefined` if they do not fit.
    */
   readonly guessedAs?: Readonly<Record<string, (args: readonly string[]) => readonly string[] | undefined>>
   /** Adds options that are too slow to load for every call of the program. */

@@ -8,19 +8,18 @@ import type { CliIo } from '../io.ts'
 const PROJECT_FILE = 'populi.project.toml'
 
 interface FoundProject {
-  /** The file. */
   readonly path: string
-  /** The folder that contains it. */
+  /** The folder that contains the project file. */
   readonly root: string
-  /** Whether another account owns the file or its folder. Its commands would run with the rights of this one. */
+  /** Whether another account owns the file or its folder. Using the file would run that account's commands with this user's rights. */
   readonly isForeign: boolean
 }
 
 type Place = Pick<CliIo, 'cwd' | 'env' | 'account'>
 
 /**
- * Searches the current folder and those above it. The home folder and the root of the file system count only as the current folder,
- * because a forgotten file there would upload everything.
+ * Searches the current folder and its ancestors. The home folder and `/` are skipped unless they are the current folder, because a
+ * forgotten project file there would upload everything.
  */
 export function findProject(io: Place): FoundProject | undefined {
   const home = homeOf(io)
@@ -47,7 +46,7 @@ function currentFolder(io: Place): string | undefined {
   }
 }
 
-/** Without symbolic links, as the system names the current folder. */
+/** The home folder with symbolic links resolved, so that it can be compared with the current folder. */
 export function homeOf({ env }: Pick<Place, 'env'>): string {
   const home = env['HOME'] || homedir()
   try {

@@ -1,4 +1,4 @@
-/** Reads values of a TOML file with the definitions of options, so that the file and the command line accept the same. */
+/** Parses TOML values with the parsers of the CLI options, so that the file and the command line accept the same values. */
 import type { Option } from 'commander'
 import { type CodedError, toCodedError } from '../../base/index.ts'
 import { shownText, switchKind, valueFrom } from '../../base/values/index.ts'
@@ -7,7 +7,7 @@ export class OptionValues {
   private readonly invalid: (key: string, got: string, accepts: string) => CodedError
   private readonly placed: (key: string, text: string) => string
 
-  /** @param placed changes a text before its option reads it. */
+  /** @param placed transforms a value before its option parses it. */
   constructor(invalid: OptionValues['invalid'], placed: OptionValues['placed'] = (_, text) => text) {
     this.invalid = invalid
     this.placed = placed
@@ -25,7 +25,7 @@ export class OptionValues {
       key,
       texts.map((one) => this.placed(key, one)),
     )
-    // Only now, because the option may refuse the number for a better reason.
+    // Checked after parsing, because the option's parser may give a more helpful error.
     this.checkPoint(key, given)
     return value
   }
@@ -50,7 +50,7 @@ export class OptionValues {
     )
   }
 
-  /** Names the file in the errors of `read`. */
+  /** Calls `read` and rewrites its `input.invalid` errors so that they name the file. */
   accepted<Value>(key: string, read: () => Value): Value {
     try {
       return read()
@@ -72,7 +72,7 @@ export class OptionValues {
     throw this.invalid(key, got, 'one text in quotes')
   }
 
-  /** A version such as 3.10 would silently become another one. */
+  /** Rejects unquoted decimals, because TOML silently reads a version such as 3.10 as 3.1. */
   checkPoint(key: string, given: unknown): void {
     if (typeof given === 'number' && !Number.isSafeInteger(given))
       throw this.invalid(

@@ -1,6 +1,6 @@
 /**
- * Adds what `populi.project.toml` says to the options of `run` and `submit`. Options that were typed win, and variables, `--with` and `--keep`
- * add to the file.
+ * Merges `populi.project.toml` into the options of `run` and `submit`. The command line overrides the file, except that variables,
+ * `--with` and `--keep` are combined.
  */
 
 import { existsSync } from 'node:fs'
@@ -13,19 +13,16 @@ import { buildFlag } from '../task-request.ts'
 import { findProject } from './find-project.ts'
 import { ProjectReader, type Setup } from './read-project.ts'
 
-/** The flags of `run` that a project can have, although they are no task options. */
+/** The flags of `run` that a project file may set although they are not task options. */
 const RUN_FLAGS = ['--tty', '--interactive', '--quiet']
 
-/** A typed option of these replaces all of them in the file. */
+/** Any one of these options on the command line overrides all three in the file. */
 const ARRAY_KINDS = ['array', 'each', 'everywhere']
 
-/** Options on the command line add to these of the file. */
+/** For these options, command-line values are added to the file's values. */
 const ADDED_TO = ['env', 'envFile', 'secret', 'with', 'keep']
 
-/**
- * @param command whose options were typed.
- * @throws CodedError `project.*`
- */
+/** @param command used to find out which options were given on the command line. @throws CodedError `project.*` */
 export async function withProject<Options extends TaskFlags>(
   cli: Cli,
   command: Command,
@@ -60,7 +57,7 @@ export async function withProject<Options extends TaskFlags>(
     isUsed(name) && name !== 'files' && text !== '' ? text : [],
   )
   cli.project = effectText(path, sets, merged.files === true, setup)
-  // A command of the project may be the one that makes them.
+  // The file's `with` paths need not exist yet, because one of the project's commands may create them.
   const { with: also = [] }: Partial<TaskFlags> = inFile
   const unmade = also.filter((one) => !/[*?[]/.test(one) && !existsSync(one))
   return { ...options, ...merged, projectFolder: { path: root, setup, unmade } }
@@ -80,7 +77,7 @@ function effectText(
   return does.length === 0 ? undefined : `${path} ${does.join(' and ')}`
 }
 
-/** `--cwd` names a folder of the other machine, and `--files` the copy of this one. If both are given, the typed one counts. */
+/** `--cwd` runs in a folder of the worker, and `--files` in a copy of the local folder. If they conflict, the command line wins. */
 function merge(typed: Partial<TaskFlags>, inFile: Partial<TaskFlags>): Partial<TaskFlags> {
   const { files, with: also, keep = [], delete: deletes, cwd, env, envFile, secret, ...rest } = inFile
   const common = { ...rest, ...typed, projectVariables: { env, envFile, secret } }

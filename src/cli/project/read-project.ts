@@ -1,4 +1,4 @@
-/** Reads `populi.project.toml`. The definitions of the options of `populi run` read its values, so both accept the same. */
+/** Reads `populi.project.toml` with the option parsers of `populi run`, so that both accept the same values. */
 import { statSync } from 'node:fs'
 import { isAbsolute, relative, resolve, sep } from 'node:path'
 import type { Option } from 'commander'
@@ -6,7 +6,7 @@ import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
 import { nearest, shownText } from '../../base/values/index.ts'
 import { OptionValues } from './option-values.ts'
 
-/** The shell command that prepares the copy of the folder, and the files after whose change it runs again. */
+/** The shell command that prepares the worker's copy of the folder, and the files whose changes trigger a rerun. */
 export interface Setup {
   readonly run: string
   readonly when: readonly string[]
@@ -15,7 +15,7 @@ export interface Setup {
 interface ReadProject {
   /** Values by the names that commander gives them, such as `minVram`. */
   readonly options: Readonly<Record<string, unknown>>
-  /** The same for people, such as `gpus = 2`, by the same names. Variables are only named. */
+  /** The display text of each entry of `options`, such as `gpus = 2`. Values of environment variables are omitted. */
   readonly shown: ReadonlyMap<string, string>
   readonly setup: Setup | undefined
 }
@@ -55,7 +55,7 @@ export class ProjectReader {
   }
 
   private async table(): Promise<Table> {
-    // Most commands run without such a file, and need no parser.
+    // Loaded lazily, because most commands run without a project file.
     const { parseToml, readTextFile } = await import('../../node/text-files/index.ts')
     let text: string
     try {
@@ -86,7 +86,7 @@ export class ProjectReader {
     return isOption || !line.includes('=') ? line : `${line.slice(0, line.indexOf('='))}= …`
   }
 
-  /** Relative paths in the file begin at its folder. */
+  /** Resolves relative paths against the project folder. */
   private placed(key: string, text: string): string {
     if (key === 'with' || key === 'keep' || key === 'env-file')
       return resolve(this.root, this.inside(key, text))
@@ -106,7 +106,7 @@ export class ProjectReader {
     }
   }
 
-  /** The path of a file, seen from the folder of the project. */
+  /** Returns `path` relative to the project folder, and throws unless it is inside that folder. */
   private inside(key: string, path: string): string {
     const found = relative(this.root, resolve(this.root, path))
     if (found !== '' && found !== '..' && !found.startsWith(`..${sep}`) && !isAbsolute(found)) return found

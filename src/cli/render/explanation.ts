@@ -1,4 +1,4 @@
-/** Prints a placement decision for people: the decision, every node with its reasons, and what must change for the others. */
+/** Renders a placement decision: the outcome, the reasons for each node, and what must change on the rejected nodes. */
 import type { ExplanationView, NodeVerdictView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { type Column, renderTable } from './table.ts'

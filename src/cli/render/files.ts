@@ -48,7 +48,7 @@ export function formatUpload(folder: Size & { leftOut: readonly LeftOutView[] },
   return `${uploaded}; left out: ${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
 }
 
-/** Users miss large paths most, and machine-specific ones least. */
+/** Picks the excluded paths that users are most likely to need: the largest first, machine-specific ones last. */
 function mostMissed(leftOut: readonly LeftOutView[]): readonly LeftOutView[] {
   const weightOf = ({ because, bytes = Number.MAX_VALUE }: LeftOutView): number =>
     because === 'machine' ? -1 / (bytes + 1) : bytes
@@ -75,7 +75,7 @@ function leftOutText({ path, bytes, because, by, madeOn }: LeftOutView, start: s
   return `${printable(path)}${about.length === 0 ? '' : ` (${about.join('; ')})`}`
 }
 
-/** Says how the files of a new task will differ from what its user may expect. */
+/** Warnings about ways in which a task's uploaded files may differ from what the user expects. */
 export function sentWarnings(
   { warnings = [] }: { warnings?: readonly string[] | undefined },
   request: RunRequest | undefined,
@@ -90,7 +90,7 @@ export function sentWarnings(
   return [warnings, hint ?? []].flat().map((text) => `warning: ${printable(text)}`)
 }
 
-/** For a task that may start later. */
+/** Warns that some files did not fit into the snapshot store, which matters if the task starts later. */
 export function unsavedText({ unsaved }: { unsaved?: Size | undefined }): string | undefined {
   if (unsaved === undefined) return undefined
   return `the store has no space for ${countedText(unsaved)} of the snapshot, so do not change ${unsaved.files === 1 ? 'it' : 'them'} before the upload; it takes ${sizeText(LIMITS.storedAtOnceBytesMax)} at a time, and at most a tenth of the disk and half of its free space`
@@ -108,7 +108,7 @@ export function movedText(
   return `${where}: ${partOf(bytes, bytesTotal)}, ${files} of ${count(filesTotal)}${speed}`
 }
 
-/** Such as `1 file (4.1 GB) came from attic in 41 s`. @param here this machine is the receiver, the sender, or neither. */
+/** Such as `1 file (4.1 GB) came from attic in 41 s`. @param here this machine's part in the copy, if it has one. */
 export function copiedText(
   {
     files,
@@ -127,7 +127,7 @@ export function copiedText(
   return `${count(files)} (${sizeText(bytes)}) ${way} in ${ms < 1000 ? milliseconds(ms) : duration(Math.round(ms / 1000) * 1000)}${unchanged === 0 ? '' : `; ${unchanged} unchanged`}`
 }
 
-/** Both sizes in the unit of the larger one, which is named once. */
+/** Such as `5.7 of 9.4 GB`: both sizes use the unit of `total`. */
 function partOf(bytes: number, total: number): string {
   const whole = sizeText(total)
   const unit = whole.slice(whole.lastIndexOf(' ') + 1)
@@ -136,10 +136,7 @@ function partOf(bytes: number, total: number): string {
   return `${power === 0 || part >= 10 ? Math.round(part) : part.toFixed(1)} of ${whole}`
 }
 
-/**
- * Follows the outcome of the command: `3 files (1.2 GB) came home: a, b, c`.
- * @param now given when they may have come long ago: `3 files (1.2 GB) came home 3 h ago: a, b, c`.
- */
+/** Describes the downloaded results: `3 files (1.2 GB) came home: a, b, c`. @param now if given, the age of the download is added: `came home 3 h ago`. */
 export function homeText({ folder, typedOn }: TaskView, now?: number): string | undefined {
   if (folder?.home?.state !== 'home' || folder.home.files === 0) return undefined
   const { files, bytes, names, atUnixMs } = folder.home
@@ -193,7 +190,7 @@ function conflictRemarks({ beside, moreBeside, refused = [], merged = [] }: Down
   return remarks
 }
 
-/** Everything about the files that a person should know after the end, one sentence for each. */
+/** Remarks on the files of a finished task, such as conflicts and pending downloads, one sentence each. */
 export function homeRemarks(task: TaskView): readonly string[] {
   const { taskId, node = 'the worker', folder } = task
   const { home, checkpoint, stays = [], unfetched } = folder ?? {}
@@ -218,7 +215,7 @@ export function homeRemarks(task: TaskView): readonly string[] {
 
 function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   const { taskId, endedUnixMs } = task
-  // Results that have names have left their worker.
+  // If the names of the results are known, the results have already been downloaded from the worker.
   const node = (task.folder?.isCopy && home.names.length > 0 ? task.submitter : task.node) ?? 'the worker'
   const { state, files, stayed, error } = home
   const remarks: string[] = []

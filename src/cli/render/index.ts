@@ -1,4 +1,4 @@
-/** cli/render: the sentences that the page shares with the command line. They run in a browser, so they use nothing of Node.js. */
+/** cli/render: text formatting shared by the web page and the CLI. It also runs in a browser, so it uses no Node.js APIs. */
 
 export { eventSentence } from './event.ts'
 export {

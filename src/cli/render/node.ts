@@ -29,5 +29,5 @@ export function linkText(node: NodeView): string | undefined {
 export const isTroubled = ({ link }: NodeView): boolean =>
   link?.fault !== undefined || link?.downgradedFrom !== undefined || link?.losesLong === true
 
-/** Without the words that all cards of a maker have. */
+/** A GPU's name without vendor and brand prefixes. */
 export const shortName = (name: string): string => name.replace(/^(NVIDIA |GeForce |Tesla )+/, '')

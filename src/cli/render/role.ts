@@ -11,14 +11,14 @@ export interface Membership {
 /** Such as `worker until 2026-12-27 08:00 UTC`. */
 export const roleText = ({ role, untilUnixMs }: Membership): string => `${role}${endText(untilUnixMs)}`
 
-/** Such as ` until 2026-12-27 08:00 UTC`, or nothing. */
+/** Such as ` until 2026-12-27 08:00 UTC`; empty if there is no expiry. */
 export const endText = (untilUnixMs: number | undefined): string =>
   untilUnixMs === undefined ? '' : ` until ${moment(untilUnixMs)}`
 
 /** Such as `as a worker`. */
 export const formatRole = (role: Role): string => `as ${role === 'admin' ? 'an' : 'a'} ${role}`
 
-/** A machine usually is an admin until it leaves or is expelled. */
+/** The default membership is the admin role without an expiry. */
 export const isUsual = ({ role, untilUnixMs }: Membership): boolean =>
   role === 'admin' && untilUnixMs === undefined
 

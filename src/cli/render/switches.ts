@@ -20,7 +20,7 @@ const WHILE_ON: Readonly<Record<SwitchName, string>> = {
   mesh: 'this machine connects to the others',
 }
 
-/** One line for each text that is there. */
+/** Renders each non-empty text on its own line. */
 export const lines = (...texts: readonly (string | false | undefined)[]): string =>
   texts.map((text) => (text ? `${printable(text)}\n` : '')).join('')
 

@@ -1,4 +1,4 @@
-/** Tells what happens to the lease authority when machines with votes are expelled. */
+/** Describes what happens to the lease authority when voters are expelled. */
 import type { ExpulsionPlanView } from '../../node/control/index.ts'
 import { listed } from './text.ts'
 import { duration, moment } from './time.ts'
@@ -6,7 +6,7 @@ import { duration, moment } from './time.ts'
 type Votes = Pick<ExpulsionPlanView, 'votes' | 'missingVoters' | 'takeover'>
 type Takeover = NonNullable<ExpulsionPlanView['takeover']>
 
-/** Before the machines are expelled. @param expelled their names. */
+/** The text shown before the expulsion. @param expelled the names of the machines to expel. */
 export function votesPlan(votes: Votes, expelled: readonly string[], now: number): string | false {
   const { takeover } = votes
   if (takeover === undefined) return missingText(votes, expelled)
@@ -18,7 +18,7 @@ export function votesPlan(votes: Votes, expelled: readonly string[], now: number
   ].join(' ')
 }
 
-/** After that. */
+/** The text shown after the expulsion. */
 export function votesOutcome(votes: Votes, expelled: readonly string[], now: number): string | false {
   const { takeover } = votes
   if (takeover === undefined) return missingText(votes, expelled)

@@ -32,7 +32,7 @@ export function outcome(task: TaskView): string | undefined {
   return task.endedUnixMs === undefined ? undefined : task.state
 }
 
-/** Says that a bound task waits for its machine. */
+/** Says since when the worker of a bound task has been unreachable. */
 export const awayText = ({ awaySinceUnixMs: since, node }: TaskView): string | undefined =>
   since === undefined ? undefined : `${node} has been out of reach since ${moment(since)}`
 
@@ -48,7 +48,7 @@ export function endOf(task: TaskView): string {
 export const membersText = ({ members = [] }: TaskView): string | undefined =>
   members.map(({ taskId, node }) => `${taskId} on ${node}`).join(', ') || undefined
 
-/** @throws CodedError `task.is_group`, which names the members. */
+/** @throws CodedError `task.is_group` if the task is a group. The error lists the tasks in the group. */
 export function refuseGroup(task: TaskView): void {
   const members = membersText(task)
   if (members !== undefined) throw new CodedError('task.is_group', { taskId: task.taskId, members })
@@ -88,7 +88,7 @@ export function leftText({ left = [] }: TaskView): string | undefined {
 
 const LEFT_NAMED_MAX = 3
 
-/** The same as a complete sentence. @param now the time of this machine, for what happened long ago. */
+/** The task's outcome and downloaded results as a complete sentence. @param now the local time, to show the age of the download. */
 export function endText(task: TaskView, now?: number): string {
   const home = homeText(task, now)
   const end = `${endOf(task)}${home === undefined ? '' : `; ${home}`}`
@@ -118,7 +118,7 @@ export function reasonText(reason: string): string {
   return known === undefined ? reason : `${known.sentence} (${reason})`
 }
 
-/** The same without the code. */
+/** The sentence of a reason without its code, or the code itself if the reason is unknown. */
 export const sentenceOf = (code: string): string =>
   Object.hasOwn(REASONS, code) ? REASONS[code as keyof typeof REASONS].sentence : code
 

@@ -15,14 +15,14 @@ export function printable(text: string): string {
   })
 }
 
-/** The same for text with several lines. All lines after the first are indented. */
+/** Like `printable`, but keeps line breaks. All lines after the first are indented. */
 export const printableLines = (text: string): string => text.split('\n').map(printable).join('\n  ')
 
 const WIDE =
   /[\p{Emoji_Presentation}\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60]/u
 
 let segmenter: Intl.Segmenter | undefined
-/** Created for the first text that is measured, because its tables take 3 MiB and a node that runs as a service never needs them. */
+/** The segmenter is created lazily, because its tables take 3 MiB and a node that runs as a service never needs them. */
 function graphemesOf(text: string): Intl.Segments {
   segmenter ??= new Intl.Segmenter()
   return segmenter.segment(text)
@@ -30,7 +30,7 @@ function graphemesOf(text: string): Intl.Segments {
 
 /** The number of terminal columns that `text` takes. */
 export function textWidth(text: string): number {
-  // The segmenter would take most of the time of a long table.
+  // Fast path for ASCII: the segmenter would dominate the time to render a long table.
   if (/^[ -~]*$/.test(text)) return text.length
   let width = 0
   for (const { segment } of graphemesOf(text)) width += WIDE.test(segment) ? 2 : 1
@@ -56,7 +56,7 @@ export function listed(names: readonly string[]): string {
   return names.length < 2 ? last : `${names.slice(0, -1).join(', ')} and ${last}`
 }
 
-/** The message and the hint of an error, as two sentences for people who have asked for them. */
+/** Formats the message and the hint of an error as two sentences. */
 export const sentencesOf = ({ message, hint }: { readonly message: string; readonly hint: string }): string =>
   `${capital(message)}. ${capital(hint)}.`
 

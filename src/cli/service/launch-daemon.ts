@@ -14,7 +14,7 @@ interface DaemonSpec {
 
 type Value = string | number | boolean | readonly string[] | { readonly [key: string]: Value }
 
-/** The node has no commands to end, and only returns its leases. */
+/** On macOS the node runs no commands, so on shutdown it only has to release its leases. */
 export const STOP_TIMEOUT_S = 60
 
 export function plistText({ label, user, home, program, dataDir, searchPath }: DaemonSpec): string {
@@ -25,10 +25,10 @@ export function plistText({ label, user, home, program, dataDir, searchPath }: D
     EnvironmentVariables: { ...program.env, HOME: home, PATH: searchPath },
     WorkingDirectory: home,
     RunAtLoad: true,
-    // The node stays down after a stop in good order, so `populi down` needs no password.
+    // launchd does not restart the node after a clean exit, so `populi down` needs no password.
     KeepAlive: { SuccessfulExit: false },
     ExitTimeOut: STOP_TIMEOUT_S,
-    // Otherwise macOS throttles its CPU and disk, and heartbeats come late.
+    // Otherwise macOS throttles the node's CPU and disk use, which delays heartbeats.
     ProcessType: 'Interactive',
     // Otherwise reading a file that iCloud has evicted fails with EDEADLK.
     MaterializeDatalessFiles: true,
@@ -55,7 +55,7 @@ function linesOf(value: Value): readonly string[] {
 
 const escaped = (text: string): string => text.replace(/[&<>\r\n]/g, (char) => `&#${char.charCodeAt(0)};`)
 
-/** The data directory in a text of `plistText`. */
+/** Extracts the data directory from a plist that `plistText` generated. */
 export function dataDirOfPlist(text: string): string | undefined {
   const [, found] = /<string>--data-dir<\/string>\s*<string>([^<]*)</.exec(text) ?? []
   return found?.replace(/&#(\d+);/g, (_, code: string) => String.fromCharCode(Number(code)))
@@ -63,9 +63,9 @@ export function dataDirOfPlist(text: string): string | undefined {
 
 export interface Job {
   readonly pid: number | undefined
-  /** How often launchd has started it since it was loaded. */
+  /** How many times launchd has started the job since loading it. */
   readonly runs: number
-  /** How its last process ended, unless that was in good order. */
+  /** How the job's last process failed; `undefined` after a clean exit. */
   readonly failure: string | undefined
 }
 

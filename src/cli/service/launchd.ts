@@ -13,9 +13,9 @@ import { mustCall, readNodePid, type ServiceHost, sudoBlocker } from './service-
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 
 const POLL_MS = 200
-/** As under systemd: a node checks its whole database before it is ready. */
+/** The same timeout as under systemd. It is long because a node checks its whole database before it is ready. */
 const START_MS = 900_000
-/** After its own timeout, launchd kills the node. */
+/** Slightly longer than the timeout after which launchd kills the node. */
 const STOP_MS = (STOP_TIMEOUT_S + 10) * 1000
 const SUDO = ['sudo', '-p', 'Password of %p, to change the service of populi: ']
 
@@ -38,7 +38,7 @@ export class LaunchdService implements ServiceManager {
 
   constructor(host: LaunchdHost) {
     this.host = host
-    // The daemons of all accounts share one folder.
+    // The label includes the uid, because the daemons of all accounts share one folder.
     this.label = `populi.node.${host.uid}`
     this.target = `system/${this.label}`
     this.unitPath = join(host.unitFolder, `${this.label}.plist`)
@@ -83,7 +83,7 @@ export class LaunchdService implements ServiceManager {
   async stop(): Promise<void> {
     const { dataDir } = await this.present()
     const pid = await readNodePid(this.host, dataDir)
-    // A node that does not answer would be started again.
+    // If the node does not answer, unload the job. Otherwise launchd would restart it.
     if (pid === undefined || pid !== (await this.job())?.pid) return this.unload()
     await this.host.connect(dataDir).stop()
     await this.until(STOP_MS, async () => (await this.job())?.pid !== pid)
@@ -95,7 +95,7 @@ export class LaunchdService implements ServiceManager {
     await this.sudo('rm', '-f', this.unitPath)
   }
 
-  /** Whether the daemon's node answers. @throws CodedError `service.node_runs` when another one does. */
+  /** Whether the daemon's node answers. @throws CodedError `service.node_runs` if a node outside the daemon uses `dataDir`. */
   private async isServed(dataDir: string): Promise<boolean> {
     const pid = await readNodePid(this.host, dataDir)
     if (pid !== undefined && pid !== (await this.job())?.pid)
@@ -114,14 +114,14 @@ export class LaunchdService implements ServiceManager {
     }
   }
 
-  /** launchd reads the file only when it loads the job. @throws CodedError `service.not_started` */
+  /** Reloads the job, because launchd reads the plist only on load. @throws CodedError `service.not_started` */
   private async start(dataDir: string): Promise<ServiceView> {
     await this.unload()
-    // Otherwise launchd creates the log, and other accounts can read it.
+    // Create the log first, because launchd would make it readable by other accounts.
     await appendFile(logOf(dataDir), '', { mode: 0o600 })
     await this.sudo('launchctl', 'enable', this.target)
     await this.sudo('launchctl', 'bootstrap', 'system', this.unitPath)
-    // A job that was just loaded sometimes waits in spite of `RunAtLoad`. This leaves a running one alone.
+    // A newly loaded job sometimes does not start despite `RunAtLoad`. `kickstart` has no effect on a running job.
     await this.sudo('launchctl', 'kickstart', this.target)
     await this.until(START_MS, async () => (await this.view(dataDir)).state !== 'starting')
     const view = await this.view(dataDir)
@@ -131,11 +131,11 @@ export class LaunchdService implements ServiceManager {
     throw new CodedError('service.not_started', { reason, next, log })
   }
 
-  /** `bootout` returns while the node still stops, and until then the job cannot be loaded again. */
+  /** Waits until the job is gone: `bootout` returns while the node is still stopping, when the job cannot be reloaded yet. */
   private async unload(): Promise<void> {
     if ((await this.job()) === undefined) return
     await this.sudo('launchctl', 'bootout', this.target).catch((thrown: unknown) => {
-      // Some versions report that as the error EINPROGRESS.
+      // Some macOS versions report EINPROGRESS while the node is still stopping.
       if (!String(thrown).includes('now in progress')) throw thrown
     })
     await this.until(STOP_MS, async () => (await this.job()) === undefined)
@@ -168,7 +168,7 @@ export class LaunchdService implements ServiceManager {
     return job.runs === 0 ? 'starting' : 'stopped'
   }
 
-  /** `undefined`: it is not loaded. */
+  /** `undefined` if the job is not loaded. */
   private async job(): Promise<Job | undefined> {
     const { code, stdout } = await this.host.call(['launchctl', 'print', this.target])
     return code === 0 ? parseJob(stdout) : undefined
@@ -186,7 +186,7 @@ export class LaunchdService implements ServiceManager {
     return daemon
   }
 
-  /** Also returns when the time is over. */
+  /** Polls until `isDone` is true. Returns without an error on timeout. */
   private async until(withinMs: number, isDone: () => Promise<boolean>): Promise<void> {
     for (let waitedMs = 0; waitedMs < withinMs && !(await isDone()); waitedMs += POLL_MS)
       await this.host.pause(POLL_MS)

@@ -11,15 +11,15 @@ export interface ProgramCommand {
 
 type Process = Pick<NodeJS.Process, 'execPath' | 'execArgv' | 'env'>
 
-/** The folder of the package or checkout. A bundle has other folders than the sources, but one `package.json` as well. */
+/** The root of the package or checkout. It is found through `package.json`, because the bundle and the sources differ in layout. */
 const PACKAGE = dirname(findPackageJSON(import.meta.url) ?? process.cwd())
 
-/** Folders for commands that are not on every `PATH`, relative to the home folder. */
+/** Common bin directories that may be missing from `PATH`. Relative ones are under the home folder. */
 const USUAL_FOLDERS = ['.local/bin', 'bin', '/usr/local/bin', '/usr/bin']
 
 /**
- * If a folder for commands has a link `populi` that leads to this package, the result is that link. An upgrade replaces
- * it, while the version behind it may be removed. Otherwise it is Node.js with the flags and settings of this process.
+ * Prefers a `populi` symlink to this package in a bin directory, because an upgrade updates the link and may remove this version. Falls
+ * back to Node.js with the flags and settings of this process.
  */
 export function runningProgram(current: Process = process, folder = PACKAGE): ProgramCommand {
   const link = linkTo(folder, current.env)

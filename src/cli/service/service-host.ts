@@ -1,4 +1,4 @@
-/** The interface between a service manager and its machine, and the checks that they share. */
+/** The interface between a service manager and its machine, and the checks that all service managers share. */
 import { CodedError, commandLine } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
 import type { ProgramCommand } from './program.ts'
@@ -12,7 +12,7 @@ interface Ended {
 export interface ServiceHost {
   readonly uid: number
   readonly env: Readonly<Record<string, string | undefined>>
-  /** Where the units of this account lie. */
+  /** The folder for this account's unit files. */
   readonly unitFolder: string
   /** Runs a program. Never rejects. */
   call(argv: readonly string[]): Promise<Ended>

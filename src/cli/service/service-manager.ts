@@ -1,28 +1,24 @@
 import type { CodedError } from '../../base/index.ts'
 
-/**
- * The node as a background service of this account. An account has at most one, which starts with the machine and comes
- * back after a failure. Tests replace it.
- */
+/** Runs the node as a background service that starts at boot and restarts after a failure. An account has at most one such service. Tests substitute a fake. */
 export interface ServiceManager {
   /** Why this account cannot have a service on this machine; `undefined` if it can. */
   blocker(): CodedError | undefined
   /**
-   * Installs the service for the node in `dataDir` and starts it, or brings an installed service up to date. Resolves
-   * when the node is ready.
-   * @throws CodedError that of `obstacle`, `store.absent`, `config.…`, `service.other_folder`, `service.node_runs`,
+   * Installs and starts the service for the node in `dataDir`, or updates an installed service. Resolves when the node is ready.
+   * @throws CodedError the error from `blocker`, `store.absent`, `config.…`, `service.other_folder`, `service.node_runs`,
    * `service.not_started`
    */
   install(dataDir: string): Promise<InstalledService>
   /** `undefined`: no service is installed. */
   status(): Promise<ServiceView | undefined>
-  /** @throws CodedError `config.…`, `store.…`: the node could not start again. */
+  /** Checks that the node would be able to restart. @throws CodedError `config.…`, `store.…` */
   check(dataDir: string): Promise<void>
   /** Resolves when the node is ready again. @throws CodedError `service.absent`, `service.not_started` */
   restart(): Promise<ServiceView>
-  /** Stops the node in good order. It starts again at the next boot. */
+  /** Stops the node gracefully. It starts again at the next boot. */
   stop(): Promise<void>
-  /** Stops the node in good order and removes the service. The data directory stays. */
+  /** Stops the node gracefully and removes the service. The data directory is kept. */
   remove(): Promise<void>
 }
 
@@ -32,13 +28,12 @@ export interface ServiceView {
   readonly dataDir: string
   /** The file that tells the system how to run the node. */
   readonly unitPath: string
-  /** The process of the node. */
   readonly pid: number | undefined
   /** When the service came into this state. */
   readonly sinceUnixMs: number | undefined
   /** How often the service was started again after a failure. */
   readonly restarts: number
-  /** Why the node does not run, if it should. */
+  /** Why the node is not running although it should be. */
   readonly failure: string | undefined
   /** Whether the node starts with the machine, without a login. */
   readonly startsAtBoot: boolean

@@ -1,11 +1,8 @@
-/**
- * Tells a service manager how the node is: ready, stopping, failed, and that its event loop still turns. Without
- * `NOTIFY_SOCKET`, nothing happens.
- */
+/** Notifies the service manager of the node's state (ready, stopping, failed) and sends watchdog pings. Does nothing without `NOTIFY_SOCKET`. */
 import { toCodedError } from '../../base/index.ts'
 import type { CliNode } from '../deps.ts'
 
-/** Pings within the time after which the manager ends a silent node, so that a late one does no harm. */
+/** Pings per watchdog timeout. There are several, so that one late ping does not get the node killed. */
 const PINGS_PER_SPAN = 3
 
 interface Manager {
@@ -13,8 +10,8 @@ interface Manager {
 }
 
 /**
- * Starts a node and reports about it. The variables of the manager are removed from `env`, because functions in this
- * process and its children must not report in the node's name.
+ * Starts a node and reports its state to the service manager. Removes the manager's variables from `env`, so that functions in this
+ * process and child processes cannot report on the node's behalf.
  * @param open connects to the address in `NOTIFY_SOCKET`.
  */
 export async function supervised(

@@ -14,12 +14,12 @@ import { SHOW, unitState } from './unit-state.ts'
 
 const UNIT = 'populi.service'
 
-/** How long the systemd of an account may take to start after lingering was turned on. */
+/** How long the user's systemd instance may take to start after lingering is enabled. */
 const MANAGER_START_MS = 15_000
 const POLL_EVERY_MS = 200
 
 export interface SystemdHost extends ServiceHost {
-  /** systemd creates this folder when it is the first process of the machine. */
+  /** A folder that exists only if the machine was booted with systemd. */
   readonly bootedPath: string
 }
 
@@ -98,13 +98,13 @@ export class SystemdService implements ServiceManager {
     await this.systemctl('disable', '--now', UNIT)
     await rm(this.unitPath, { force: true })
     await this.systemctl('daemon-reload')
-    // Otherwise systemd keeps listing a unit that failed. When it did not fail, there is nothing to reset.
+    // Otherwise systemd keeps listing a failed unit. Errors are ignored, because there may be nothing to reset.
     await this.host.call(this.command('reset-failed', UNIT))
   }
 
   /** @throws CodedError `service.not_started` */
   private async start(verb: 'start' | 'restart', dataDir: string): Promise<ServiceView> {
-    // This waits until the node reports that it is ready. The state tells more than the exit code.
+    // systemctl waits until the node reports that it is ready. Its exit code is ignored, because the unit's state is more informative.
     const { stderr } = await this.host.call(this.command(verb, UNIT))
     const view = await this.view(dataDir)
     if (view.state === 'running') return view
@@ -139,8 +139,8 @@ export class SystemdService implements ServiceManager {
   }
 
   /**
-   * Lets the systemd of this account run without a login. Where only root may allow that, the service still works while
-   * the person is logged in, and `startsAtBoot` is false.
+   * Enables lingering, so that the user's systemd instance runs without a login. If only root may enable it, the service runs only while
+   * the user is logged in, and `startsAtBoot` is false.
    */
   private async startManager(): Promise<void> {
     if (!(await this.isLingering()))

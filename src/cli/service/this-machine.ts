@@ -34,7 +34,7 @@ export function serviceOfThisMachine(features: readonly SettingsOwner[]): Servic
   return new SystemdService({ ...host, unitFolder, bootedPath: '/run/systemd/system' })
 }
 
-/** `env` has the language and the time zone in which the output is read. A shell opened by `su` lacks the runtime folder. */
+/** `env` sets the locale and time zone that the parsers expect, and `XDG_RUNTIME_DIR`, which a shell opened by `su` lacks. */
 function call(
   [program = '', ...args]: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -48,7 +48,7 @@ function call(
   })
 }
 
-/** The service does not get the variables of this shell, so only `populi.toml` counts. */
+/** Reads only `populi.toml`, because the service does not inherit this shell's environment. */
 async function readSettings(
   dataDir: string,
   features: readonly SettingsOwner[],

@@ -1,4 +1,4 @@
-/** Reads the answer of `systemctl show` about the unit of a node. */
+/** Parses the output of `systemctl show` for a node's unit. */
 import type { ServiceView } from './service-manager.ts'
 
 const PROPERTIES = [
@@ -13,7 +13,7 @@ const PROPERTIES = [
   'UnitFileState',
 ] as const
 
-/** The arguments of `systemctl` that ask for what `unitState` reads. */
+/** The `systemctl` arguments whose output `unitState` parses. */
 export const SHOW = ['show', `--property=${PROPERTIES.join(',')}`]
 
 type UnitState = Pick<ServiceView, 'state' | 'pid' | 'sinceUnixMs' | 'restarts' | 'failure'> & {
@@ -34,7 +34,7 @@ export function unitState(text: string): UnitState {
     text.split('\n').map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]),
   )
   const read = (name: (typeof PROPERTIES)[number]): string => found.get(name) ?? ''
-  // Between two attempts, systemd counts the unit as starting.
+  // While it waits to restart a unit, systemd reports the unit as `activating`.
   const isWaiting = read('SubState').startsWith('auto-restart')
   const state = isWaiting ? 'restarting' : (STATES[read('ActiveState')] ?? 'stopped')
   const hasFailed = state === 'failed' || state === 'restarting'

@@ -2,29 +2,29 @@
 import type { ProgramCommand } from './program.ts'
 
 export interface UnitSpec {
-  /** `user`: a unit of an ordinary account. `system`: a node of root. */
+  /** `user` for an ordinary account, `system` for root. */
   readonly kind: 'user' | 'system'
   readonly program: ProgramCommand
   readonly dataDir: string
   /** The `PATH` in which the node and its commands look for programs. */
   readonly searchPath: string
-  /** Time between TERM and KILL for commands, which the node needs to stop in good order. */
+  /** Time between SIGTERM and SIGKILL for commands. A graceful stop of the node can take this long. */
   readonly stopGraceMs: number
-  /** A witness runs no commands, so its unit forbids what it does not need. `calls`: the machine allows no private view of the files. */
+  /** Sandboxing for a witness, which runs no commands. `calls` omits file system isolation, for machines that do not allow it. */
   readonly hardening: 'none' | 'calls' | 'full'
 }
 
 type Settings = Readonly<Record<string, string | number>>
 
-/** Exit codes of `populi up` after which another start would fail in the same way. `ERRORS` tells what they mean. */
+/** Exit codes of `populi up` for which a restart would fail in the same way. See `ERRORS` for their meaning. */
 const LASTING_EXIT_CODES = [2, 3, 4, 6]
 
-/** Beyond the grace of the commands: for the proof that nothing of them is left, and for returning leases. */
+/** Time beyond the commands' grace period, to verify that their processes are gone and to release leases. */
 const STOP_EXTRA_S = 60
 
 /**
- * A process that hangs in a driver keeps the control group of the unit alive, and systemd cannot start the next node in a group that
- * passes controllers on (ADR 0068). This script runs in the subgroup `.control` only if the unit delegates.
+ * A process that hangs in a driver keeps the unit's cgroup alive, and systemd cannot restart the node in a cgroup with controllers
+ * enabled for its children (ADR 0068). This script disables them. It runs in the subgroup `.control` only if the unit uses delegation.
  */
 const DISABLE_CONTROLLERS = [
   "file=/sys/fs/cgroup$(sed -n 's|^0::||; s|/[.]control$|/cgroup.subtree_control|p' /proc/self/cgroup | tail -n 1)",
@@ -38,9 +38,9 @@ export function unitText(spec: UnitSpec): string {
     `# Written by \`populi service install\`. Put your own changes into \`${change}\`, which keeps them.`,
     section('Unit', {
       Description: 'Populi Mesh node',
-      // A node that cannot start now, for example because its VPN is off, may be able to in an hour.
+      // No restart limit: the cause of a failed start, such as a VPN that is down, may be gone in an hour.
       StartLimitIntervalSec: 0,
-      // After the program was removed, the unit does nothing.
+      // Skips the unit if the program has been uninstalled.
       ConditionFileIsExecutable: (spec.program.argv[0] ?? '').replaceAll('%', '%%'),
       ...(isSystem && { After: 'network.target', RequiresMountsFor: quoted(spec.dataDir) }),
     }),
@@ -51,7 +51,7 @@ export function unitText(spec: UnitSpec): string {
   ].join('\n')
 }
 
-/** The data directory in a text of `unitText`. */
+/** Extracts the data directory from a unit file that `unitText` generated. */
 export function dataDirOf(text: string): string | undefined {
   const [, json] = /^\[X-Populi\]\nDataDir=(".*")$/m.exec(text) ?? []
   return json === undefined ? undefined : String(JSON.parse(json))
@@ -64,7 +64,7 @@ function service({ kind, program, dataDir, searchPath, stopGraceMs, hardening }:
     Type: 'notify',
     ExecStart: [quoted(file), ...args.map(argument)].join(' '),
     Environment: variables.map(([name, value]) => quoted(`${name}=${value}`)).join(' '),
-    // Without it, the commands of a system unit have no HOME.
+    // Without `User`, commands under a system unit have no HOME.
     ...(kind === 'system' && { User: 'root' }),
     WorkingDirectory: '~',
     Restart: 'always',
@@ -73,11 +73,11 @@ function service({ kind, program, dataDir, searchPath, stopGraceMs, hardening }:
     TimeoutStartSec: 900,
     TimeoutStopSec: Math.ceil(stopGraceMs / 1000) + STOP_EXTRA_S,
     WatchdogSec: 60,
-    // A process that stands still cannot react to a gentler signal.
+    // A hung process cannot handle a catchable signal.
     WatchdogSignal: 'SIGKILL',
-    // Only the node gets TERM, and ends its commands itself.
+    // Only the node receives SIGTERM, because it stops its commands itself.
     KillMode: 'mixed',
-    // A command that takes too much memory does not end the others.
+    // An OOM kill of one command must not stop the others.
     OOMPolicy: 'continue',
     // The node makes control groups for commands with limits. A witness runs no commands.
     ...(hardening === 'none' && {
@@ -87,7 +87,7 @@ function service({ kind, program, dataDir, searchPath, stopGraceMs, hardening }:
   }
 }
 
-/** V8 writes machine code at run time, so `MemoryDenyWriteExecute` is missing. */
+/** `MemoryDenyWriteExecute` is omitted, because V8 generates machine code at run time. */
 function hardening({ kind, hardening, dataDir }: UnitSpec): Settings {
   if (hardening === 'none') return {}
   const calls: Settings = {
@@ -109,10 +109,10 @@ function hardening({ kind, hardening, dataDir }: UnitSpec): Settings {
     ...calls,
     PrivateUsers: 'yes',
     ProtectSystem: 'strict',
-    // The program itself may lie in the home folder.
+    // The home folder stays readable, because populi may be installed there.
     ProtectHome: 'read-only',
     ReadWritePaths: quoted(dataDir),
-    // Keys of the person, and sockets through which a process could start another one outside.
+    // Hides the user's keys, and the sockets that could start a process outside the sandbox.
     InaccessiblePaths: '-%h/.ssh -%h/.gnupg -%t/bus -%t/systemd/private',
     PrivateTmp: 'yes',
     PrivateDevices: 'yes',
@@ -130,7 +130,7 @@ function section(name: string, settings: Settings): string {
   return `[${name}]\n${lines.join('')}`
 }
 
-/** A word in which nothing has a meaning for systemd: no quote, no escape and no specifier such as `%h`. */
+/** Quotes a word so that systemd reads it literally, including quotes, backslashes and specifiers such as `%h`. */
 function quoted(word: string): string {
   const escapes: Readonly<Record<string, string>> = { '\\': '\\\\', '"': '\\"', '%': '%%', '\n': '\\n' }
   return `"${word.replace(/[\\"%\n]/g, (char) => escapes[char] ?? char)}"`

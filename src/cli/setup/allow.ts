@@ -11,8 +11,8 @@ import { findMembership } from './membership.ts'
 export const NETWORK_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddresses'])
 
 /**
- * Before a start without the service. A person's networks are added to `populi.toml`, as on a running node. For a script, the flag
- * replaces the list for one run, as it always has.
+ * Handles the network flags before a start without the service. In interactive use they are added to `populi.toml`, as on a running node.
+ * In a script they replace the list for one run.
  * @returns the flags for this run.
  */
 export async function keepNetworks(cli: Cli, flags: ConfigFlags, isDetached: boolean): Promise<ConfigFlags> {
@@ -34,7 +34,7 @@ export async function keepNetworks(cli: Cli, flags: ConfigFlags, isDetached: boo
   return flags
 }
 
-/** @returns false when the flags ask for something else, or no node runs. @throws CodedError `input.invalid`, `config.*`, `control.older_node` */
+/** @returns false unless a node is running and only network flags were given. @throws CodedError `input.invalid`, `config.*`, `control.older_node` */
 export async function allowOnRunningNode(cli: Cli, flags: ConfigFlags): Promise<boolean> {
   const { peerOn, memberAddresses, ...others } = flags
   if ((peerOn ?? memberAddresses) === undefined || Object.keys(others).length > 0) return false

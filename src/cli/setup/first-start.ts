@@ -1,6 +1,6 @@
 /**
- * `populi up` on a new machine: it joins a mesh or founds one, keeps the settings in `populi.toml`, and installs the
- * service. A person is asked; a script says everything with options. A machine that is set up only starts.
+ * `populi up` on a new machine: joins or founds a mesh, saves the settings in `populi.toml`, and installs the service. Interactive users
+ * are prompted; scripts pass options. On a machine that is already set up, it only starts the node.
  */
 
 import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
@@ -21,7 +21,7 @@ import { exchangeFor, inviteFor } from './typed-words.ts'
 export interface SetupOptions {
   /** Three words, a file with an invite, or `-` for standard input. */
   readonly join?: string
-  /** The machine that shows the words. */
+  /** The address of the machine that shows the three words. */
   readonly at?: string
   readonly new?: true
   /** Set this machine up again, without its former key. */
@@ -33,7 +33,7 @@ export interface SetupOptions {
 }
 
 interface Plan {
-  /** `undefined`: found a new mesh. */
+  /** `undefined` to create a new mesh. */
   readonly invite: string | undefined
   readonly nodeId: string | undefined
   readonly settings: ConfigFlags
@@ -60,7 +60,7 @@ export async function startOrSetUp(
     })
   if (isAsked && !newKey && options.nodeId !== undefined) {
     const { ownMachine } = await import('./new-key.ts')
-    // Whatever keeps the name from being read is reported by the start.
+    // Errors in reading the name are ignored here, because starting the node reports them.
     refuseOtherName((await ownMachine(cli).catch(() => undefined))?.nodeId, options.nodeId)
   }
   const readGiven = join === undefined ? undefined : await readerOf(cli, join)
@@ -73,7 +73,7 @@ export async function startOrSetUp(
   return newKey || (await wantsNewKey(cli, join !== undefined)) ? withNewKey(cli, run) : run()
 }
 
-/** The same error in the words of the usual cause. */
+/** Rewords `store.in_use` for its usual cause: the node is already running. */
 async function alreadyUp(cli: Cli, thrown: unknown, flags: ConfigFlags): Promise<CodedError | undefined> {
   if (!(thrown instanceof CodedError) || thrown.code !== 'store.in_use') return undefined
   const status = await cli.client.status().catch(() => undefined)
@@ -120,7 +120,7 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
   }
   const hasService = options.service !== false && !isDetached
   const blocker = hasService ? cli.deps.service.blocker() : undefined
-  // The mesh would belong to root, too, so nothing is made.
+  // Fail before creating anything, because under sudo the mesh would also belong to root.
   if (blocker?.code === 'service.under_sudo')
     throw new CodedError(blocker.code, { ...blocker.details, command: 'populi up' })
   const made = await setUp(cli, options, start, isAsked)
@@ -128,9 +128,9 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
   const tellNext = async (): Promise<void> => {
     if (isFirst) await cli.io.stdout.write(`\n${await nextMachine(cli, true)}`)
   }
-  // The log would bury the three words that the person has to read.
+  // Log output would hide the three invite words that the user has to read.
   const logsOnlyErrors = isAsked && !isDetached && cli.io.env['POPULI_LOG_LEVEL'] === undefined
-  // populi.toml has these now. As flags they would overrule `populi lend off`, and networks that are allowed later.
+  // These settings are already saved in populi.toml. As flags they would override a later `populi lend off` or newly allowed networks.
   const { lend: _lend, peerOn: _on, memberAddresses: _addresses, ...flagged } = made.settings
   const settings = logsOnlyErrors ? { logLevel: 'error', ...flagged } : flagged
   if (!hasService) return foreground(settings, tellNext)
@@ -146,7 +146,7 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
   }
 }
 
-/** After these errors, no service uses the folder or will do so later. */
+/** After these errors no service uses or will use the data directory, so the node can run in the foreground. */
 const NO_SERVICE: ReadonlySet<string> = new Set([
   'service.impossible',
   'service.other_folder',
@@ -176,7 +176,7 @@ async function setUp(
 }
 
 async function make(cli: Cli, { invite, nodeId, settings: given }: Plan): Promise<NewMachine> {
-  // Only legacy clients need the legacy HTTP routes, and beyond loopback these would need a secret.
+  // Legacy HTTP routes are off by default: only legacy clients use them, and they need a secret on non-loopback addresses.
   const settings = { facadeLegacy: false, ...given }
   const options = { dataDir: cli.dataDir, nodeId, settings }
   const made = await (invite === undefined
@@ -186,7 +186,7 @@ async function make(cli: Cli, { invite, nodeId, settings: given }: Plan): Promis
 }
 
 async function askAndMake(cli: Cli, { nodeId, settings }: Plan, at: string | undefined): Promise<NewMachine> {
-  // Loaded only for a person who sets a machine up, because they would slow every command down.
+  // Loaded lazily, because only interactive setup needs these modules and they would slow down every command.
   const [{ askAll }, { Terminal }] = await Promise.all([import('./questions.ts'), import('./terminal.ts')])
   const person = new Terminal(cli)
   const forWords: InviteForWords = (words) => exchangeFor(cli, person, words, { at, settings })
@@ -213,7 +213,7 @@ async function askAndMake(cli: Cli, { nodeId, settings }: Plan, at: string | und
   }
 }
 
-/** Asks again for what the mesh did not accept. */
+/** Prompts for another name or invite whenever the mesh rejects one. */
 async function makeUntilItWorks(
   cli: Cli,
   { person, forWords }: { readonly person: Person; readonly forWords: InviteForWords },
@@ -240,10 +240,10 @@ async function makeUntilItWorks(
 
 const AGAIN = 'Three words or an invite, or Ctrl-C to stop: '
 
-/** The invite is still valid after these. */
+/** Errors that leave the invite valid. */
 const NAME_ERRORS: ReadonlySet<string> = new Set(['enrol.node_id_taken', 'enrol.node_id_not_free_yet'])
 
-/** A file is read at once, because it may lie in the data directory that `--new-key` archives. Its error waits until it is needed. */
+/** An invite file is read at once, because `--new-key` may archive its directory. A read error is deferred until the invite is needed. */
 async function readerOf(cli: Cli, source: string): Promise<() => Promise<string>> {
   if (source === '-') return () => readInvite(cli.io)
   const given = readFileOrWords(cli, source)

@@ -9,7 +9,7 @@ import type { ServiceView } from '../service/service-manager.ts'
 import { populi, sayOwnerAdvice, upText } from './introduction.ts'
 import { findMembership } from './membership.ts'
 
-/** Messages advise these flags for good. All others count for one run, which the service cannot do. */
+/** Flags that messages recommend as permanent settings. All other flags apply to one run, which the service does not support. */
 const LASTING_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddresses', 'hasGroups', 'fleetRole'])
 
 /** A script that reads or redirects the output expects the node in the foreground. */
@@ -44,7 +44,7 @@ export async function startInstalledService(
     await cli.io.stdout.write(upText(nodeId, started) + bootAdvice(cli, started))
     await sayOwnerAdvice(cli, remoteExecute.enabled)
   } catch (thrown) {
-    // On a Mac, the account may have lost the right to use sudo.
+    // On macOS, the account may have lost its sudo rights.
     if (!(thrown instanceof CodedError) || thrown.code !== 'service.command_failed') throw thrown
     await cli.say(`The node runs without its service, because ${thrown.message}.\n`)
     return false
@@ -65,14 +65,14 @@ async function findOwnService({ deps, dataDir }: Cli): Promise<ServiceView | und
   return view?.dataDir === dataDir ? view : undefined
 }
 
-/** The variables of this shell that a node would read. */
+/** The names of the environment variables in this shell that a node would read. */
 async function settingVariables({ features, io }: Cli): Promise<readonly string[]> {
   const { allSettings } = await import('../../node/config/index.ts')
   const known = new Set(Object.values(allSettings(features)).flatMap(({ env }) => env))
   return Object.keys(io.env).filter((name) => io.env[name] && (known.has(name) || isSecretVariable(name)))
 }
 
-/** Tells a person whose node runs in the foreground how it outlives the terminal. */
+/** Warns that a foreground node ends with the terminal, and explains how to run it in the background. */
 export async function warnOfTerminal(cli: Cli, flags: ConfigFlags): Promise<void> {
   if (!isTyped(cli)) return
   const { service } = cli.deps

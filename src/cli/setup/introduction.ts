@@ -16,8 +16,8 @@ const INVITE_TTL_MS = 900_000
 const LOOPBACK = /^https?:\/\/(127\.|\[::1\])/
 
 /**
- * Says that the new machine is up, and what comes next.
- * @param isAsked a person reads this. An invite is a secret, which does not belong into the log of a script.
+ * Prints that the new machine is up, and the next steps.
+ * @param isAsked whether setup is interactive. Only then is an invite printed, because a secret must not end up in a script's log.
  */
 export async function introduce(
   cli: Cli,
@@ -59,12 +59,12 @@ function lendingText(cli: Cli, { enabled, reason }: StatusView['remoteExecute'])
     : `It runs nothing for your other machines until you say ${populi(cli, 'lend', 'on')}.\n`
 }
 
-/** How another machine joins this one. @param isAsked a person reads this, and gets an invite. */
+/** Instructions for joining another machine to this one. @param isAsked whether setup is interactive, in which case an invite is included. */
 export async function nextMachine(cli: Cli, isAsked: boolean): Promise<string> {
   const { facadeUrls } = await cli.client.status()
   if (!facadeUrls.some((url) => !LOOPBACK.test(url)))
     return `Other machines cannot reach this one. To change that, run ${populi(cli, 'up', '--on', 'NAME')} with the name of a network interface.\n`
-  // Without an invite, for example because the mesh has no leader yet, the machine is up all the same.
+  // A failure to create the invite, for example because there is no leader yet, must not fail the setup.
   const made = isAsked ? await cli.client.invite({ ttlMs: INVITE_TTL_MS }).catch(() => undefined) : undefined
   if (made === undefined)
     return `To add a machine, run ${populi(cli, 'invite')} here, and \`populi up\` there.\n`
@@ -76,7 +76,7 @@ export async function nextMachine(cli: Cli, isAsked: boolean): Promise<string> {
     : `On the next machine, run \`populi up\` within 15 minutes and paste this invite:\n\n${invite}\n\n`
 }
 
-/** A command for the mesh of this call, in backticks. */
+/** Formats a `populi` command in backticks, with the flags that select the current mesh. */
 export function populi(cli: Cli, ...words: readonly string[]): string {
   return `\`${commandLine(['populi', ...words, ...cli.meshWords])}\``
 }

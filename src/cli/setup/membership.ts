@@ -1,4 +1,4 @@
-/** `populi up --join` or `--new` on a machine that has done that before, as when a container starts again with its command. */
+/** `populi up --join` or `--new` on a machine that is already set up, as when a container restarts with the same command. */
 import { CodedError, toCodedError } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
@@ -42,7 +42,7 @@ interface Repeated {
 }
 
 /**
- * Prepares the start of a machine that is set up already, unless the command means another mesh.
+ * Prepares an already set-up machine to start, unless the options refer to a different mesh.
  * @throws CodedError `store.exists`, `enrol.expelled`, `node.named`, `config.…`
  */
 export async function repeatSetUp(cli: Cli, machine: Machine, asked: Repeated): Promise<void> {
@@ -68,7 +68,7 @@ export async function repeatSetUp(cli: Cli, machine: Machine, asked: Repeated): 
     await cli.say(`--lend does not undo an earlier No. ${populi(cli, 'lend', 'on')} does.\n`)
 }
 
-/** @returns why the mesh of the invite is unknown. Words expire, and a file with an invite is deleted after its use. */
+/** Checks that the invite is for this machine's mesh. @returns why that could not be checked, such as expired words or a deleted invite file. */
 async function checkGiven(
   { deps, dataDir }: Cli,
   readGiven: () => Promise<string>,

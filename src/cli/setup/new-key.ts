@@ -1,16 +1,10 @@
-/**
- * `populi up --new-key`, for a machine whose disk was copied from another one, and for one that leaves its mesh for
- * another: its former data are archived, and it is set up as a new machine.
- */
+/** `populi up --new-key` archives the machine's data and sets it up as a new machine. It is for cloned disks and for moving to another mesh. */
 import { CodedError } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
 import { stopNode } from '../commands/down.ts'
 import { findMembership, isOutOfMesh } from './membership.ts'
 
-/**
- * Asks the person at the terminal whether the machine shall be set up again: because it is out of its mesh, or because it is to join
- * another one and is alone in its own.
- */
+/** Asks the user whether to set the machine up again, if it no longer belongs to its mesh, or is alone in its mesh and about to join another. */
 export async function wantsNewKey(cli: Cli, isJoining: boolean): Promise<boolean> {
   const found = await findMembership(cli).catch((thrown: unknown) => {
     if (!isOutOfMesh(thrown)) throw thrown
@@ -29,7 +23,7 @@ async function ask(cli: Cli, state: string, question: string): Promise<boolean> 
   const person = new Terminal(cli, 'joining')
   await person.tell(`${state}\n`)
   const isAgreed = await yesOrNo(person, question, true)
-  // The setup asks further questions, and a closed input cannot be opened again.
+  // Keep stdin open if the user agreed: setup asks more questions, and stdin cannot be reopened.
   if (!isAgreed) await person.close()
   return isAgreed
 }
@@ -48,13 +42,13 @@ export async function ownMachine(
   }
 }
 
-/** Sets the machine up without its former key. If that fails, everything is as before. */
+/** Sets the machine up with a new key. Restores the previous data on failure. */
 export async function withNewKey(cli: Cli, setUp: () => Promise<void>): Promise<void> {
   const service = await cli.deps.service.status()
-  // The service of a copied machine starts its node again and again.
+  // On a cloned machine the service is in a restart loop, so its state need not be `running`.
   const isServed =
     service?.dataDir === cli.dataDir && service.state !== 'stopped' && service.state !== 'failed'
-  // The service comes first, because it would start the node again.
+  // Stop the service first, or it would restart the node.
   if (isServed) await cli.deps.service.stop()
   await stopNode(cli, isServed).catch(ifNotRunning)
   const moved = await cli.deps.archiveDataDir(cli.dataDir)

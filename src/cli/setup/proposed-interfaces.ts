@@ -5,13 +5,13 @@ import type { OwnInterface } from '../../net/interfaces/index.ts'
 export interface ProposedInterface {
   /** Such as `enp3s0`. */
   readonly name: string
-  /** One of its addresses, for the question. */
+  /** One of the interface's addresses, shown in the prompt. */
   readonly address: string
-  /** An IPv6 address of the internet beside a private `address`. Only the router keeps strangers from it. */
+  /** A public IPv6 address in addition to a private `address`. Only the router shields it from the internet. */
   readonly alsoPublic?: string | undefined
   /** Tailscale, WireGuard or ZeroTier, which connect machines in different places. */
   readonly isOverlay: boolean
-  /** Everybody on the internet can use the address. */
+  /** Whether `address` is reachable from the internet. */
   readonly isPublic: boolean
 }
 
@@ -23,7 +23,7 @@ PRIVATE.addSubnet('192.168.0.0', 16)
 PRIVATE.addSubnet('100.64.0.0', 10)
 PRIVATE.addSubnet('fc00::', 7, 'ipv6')
 
-/** Network cards, tunnels, and what leads to the internet, but no bridges of containers. */
+/** Selects network cards, overlay tunnels and the default route's interface, but not container bridges. */
 export function proposedInterfaces(own: readonly OwnInterface[]): readonly ProposedInterface[] {
   return own
     .filter(

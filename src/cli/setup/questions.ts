@@ -1,15 +1,15 @@
-/** The questions of `populi up` on a new machine, in their order. Nothing is made before the last answer. */
+/** The prompts of `populi up` on a new machine, in order. Nothing is created until all are answered. */
 
 import { CodedError } from '../../base/index.ts'
 import { Refused, switchKind } from '../../base/values/index.ts'
 import { invitesIn } from '../../contract/index.ts'
 import type { ProposedInterface } from './proposed-interfaces.ts'
 
-/** The person at the terminal. */
+/** Prompts the user at the terminal. */
 export interface Person {
   /** The answer in one line, without spaces around it. @throws CodedError `operation.cancelled` at the end of the input */
   ask(question: string): Promise<string>
-  /** The same for an invite, which can arrive in several lines. */
+  /** Like `ask`, but for an invite, which may span several lines. */
   askInvite(question: string): Promise<string>
   tell(text: string): Promise<void>
 }
@@ -21,7 +21,7 @@ export type InviteForWords = (words: string) => Promise<string>
 interface Known {
   readonly forWords: InviteForWords
   readonly interfaces: readonly ProposedInterface[]
-  /** The machine is carried to networks of other people. */
+  /** A battery suggests a laptop, which may be used on untrusted networks. */
   readonly hasBattery: boolean
   readonly runsNoCommands?: boolean
   readonly isListenSet: boolean
@@ -29,9 +29,9 @@ interface Known {
 }
 
 interface Answers {
-  /** `undefined`: found a new mesh. */
+  /** `undefined` to create a new mesh. */
   readonly invite: string | undefined
-  /** The interfaces on which the node listens; none: only this machine reaches it. */
+  /** The interfaces on which the node listens. If empty, the node is reachable only from this machine. */
   readonly on: readonly string[]
   readonly lend: boolean | undefined
 }
@@ -48,7 +48,7 @@ export async function askAll(person: Person, known: Known): Promise<Answers> {
 
 const WORDS_OR_ENTER = 'Three words from another machine of yours, or Enter to begin a new mesh: '
 
-/** Accepts an invite as well. @returns `undefined` for Enter. */
+/** Asks for three words or a full invite. @returns `undefined` if the answer is empty. */
 export async function askForInvite(
   person: Person,
   question: string,
@@ -68,7 +68,7 @@ export async function askForInvite(
   }
 }
 
-/** Public addresses are proposed only when there are no others, and the network of a café is not proposed to a laptop. */
+/** Proposes public addresses only if there are no others. On a laptop it prefers overlays, because the LAN may be untrusted. */
 async function askForInterfaces(
   person: Person,
   { interfaces, hasBattery }: Known,

@@ -1,4 +1,4 @@
-/** `populi join --wait-ready`: waits until the node of a new machine is of use to its mesh. */
+/** `populi join --wait-ready`: waits until a newly joined node is operational. */
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
@@ -6,14 +6,14 @@ import type { Cli } from '../command.ts'
 import { duration } from '../render/time.ts'
 
 const POLL_EVERY_MS = 250
-/** A worker may give no tasks, and a witness runs none. */
+/** Errors that skip the trial task: the worker role may not submit tasks, and a witness runs none. */
 const NO_TRIAL: ReadonlySet<string> = new Set(['role.not_allowed', 'node.witness'])
 
 export interface Readiness {
   readonly leader: string
   readonly gpus: number
   readonly lends: boolean
-  /** `false` where the role or the system allows none. */
+  /** `false` if the role or the operating system does not allow a trial task. */
   readonly hasRunTrial: boolean
 }
 
@@ -47,9 +47,9 @@ function messageOf(thrown: unknown): string {
   throw thrown
 }
 
-/** @returns a text while something is missing. */
+/** @returns the node's status, or the reason why the node is not ready yet. */
 async function read({ client }: Cli): Promise<StatusView | string> {
-  // The leader answers this only after a majority has confirmed it.
+  // This call succeeds only after a majority has confirmed the leader.
   await client.leases()
   const status = await client.status()
   const { role, leader, learners, appliedIndex, commitIndex } = status.authority
@@ -64,7 +64,7 @@ async function read({ client }: Cli): Promise<StatusView | string> {
   return status
 }
 
-/** @returns whether this machine can have a trial, or why it failed. */
+/** @returns true if the trial task completed, false if this machine cannot run one, or else the reason for the failure. */
 async function runTrial({ client }: Cli, nodeId: string, withinMs: number): Promise<boolean | string> {
   const request = { name: 'trial', argv: ['true'], on: nodeId, cwd: undefined, env: {}, timeoutMs: undefined }
   try {

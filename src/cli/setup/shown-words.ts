@@ -1,14 +1,14 @@
-/** Three words that stand for an invite, on the terminal of the machine that has made it. */
+/** Shows the three words that stand for an invite on the inviting machine's terminal. */
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { WordsView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { printable } from '../render/text.ts'
 import { duration } from '../render/time.ts'
 
-/** How soon a person sees that the other machine has joined. */
+/** Interval for checking whether the other machine has joined. */
 const POLL_MS = 1000
 
-/** `undefined` when the node that runs is older than this program, and knows no words. */
+/** `undefined` if the running node is too old to support three-word invites. */
 export async function wordsFor(
   cli: Cli,
   request: { readonly invite: string; readonly isNew: boolean },
@@ -21,7 +21,7 @@ export async function wordsFor(
   }
 }
 
-/** The words by themselves, so that a person finds them at once, and what to do when the other machine finds nobody. */
+/** Shows the words on a line of their own, followed by the address to enter if the other machine cannot discover this one. */
 export function wordsText(cli: Cli, { words = '', addresses }: WordsView): string {
   const overlays = cli.io.interfaces().filter(({ kind }) => kind === 'overlay')
   const hostOf = (address: string): string =>
@@ -37,7 +37,7 @@ export function wordsText(cli: Cli, { words = '', addresses }: WordsView): strin
   return `\n  ${words}\n\n${help}`
 }
 
-/** Shows three words beside an invite, and stays until a machine has joined, so that words that were spoilt can be replaced. */
+/** Shows three words for an invite and waits until a machine joins, so that it can show new words after too many wrong guesses. */
 export async function showWords(cli: Cli, invite: string): Promise<void> {
   const first = await wordsFor(cli, { invite, isNew: true })
   if (first?.words === undefined) return

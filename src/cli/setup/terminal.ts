@@ -4,20 +4,20 @@ import { looksLikeWords } from '../../words/index.ts'
 import type { Cli } from '../command.ts'
 import type { Person } from './questions.ts'
 
-/** Lines that were pasted after an invite are already waiting, and must not answer the next question. */
+/** Time to drain lines pasted after an invite, so that they are not taken as the answer to the next prompt. */
 const PASTE_REST_MS = 50
 
-/** Asks on standard error, because the answer of the command is on standard output. */
+/** Prompts on stderr, because stdout carries the command's result. */
 export class Terminal implements Person {
   private readonly cli: Cli
   private readonly what: string
   private readonly chunks: AsyncIterator<Uint8Array>
   private readonly decoder = new TextDecoder()
   private rest = ''
-  /** A line that nobody has waited for long enough. */
+  /** The read in progress. After a timeout, the next caller reuses it. */
   private pending: Promise<string | undefined> | undefined
 
-  /** @param what is cancelled at the end of the input. */
+  /** @param what the operation that is reported as cancelled if the input ends. */
   constructor(cli: Cli, what = 'the setup') {
     this.cli = cli
     this.what = what
@@ -48,9 +48,9 @@ export class Terminal implements Person {
     return text
   }
 
-  /** Lets go of standard input, which the node does not use. */
+  /** Releases stdin, which the node does not use. */
   async close(): Promise<void> {
-    // A read that is under way would keep the iterator from returning.
+    // `return()` would block while a read is pending.
     if (this.pending === undefined) await this.chunks.return?.()
   }
 

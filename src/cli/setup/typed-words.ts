@@ -1,4 +1,4 @@
-/** Gets the invite for three words that a person has typed here, or that a script gave. */
+/** Exchanges three words, entered by a user or passed by a script, for an invite. */
 import { CodedError } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
 import type { Person } from './questions.ts'
@@ -13,7 +13,7 @@ const ADDRESS = 'Address of the machine that shows the words, such as 192.168.1.
  * @throws CodedError `input.invalid`, `enrol.*`, `store.exists`
  */
 export async function inviteFor(cli: Cli, given: string, where: Where): Promise<string> {
-  // The words need much code, and few calls have them.
+  // Loaded lazily, because the module is large and rarely needed.
   const { looksLikeWords } = await import('../../words/index.ts')
   if (!looksLikeWords(given)) return given
   if (cli.json || !cli.io.isStdinTerminal || !cli.io.stderr.isTerminal) return exchange(cli, given, where)
@@ -26,7 +26,7 @@ export async function inviteFor(cli: Cli, given: string, where: Where): Promise<
   }
 }
 
-/** The same for a person, who can say where the other machine is when the network does not find it. */
+/** Exchanges the words for an invite, and prompts for the other machine's address if discovery fails. */
 export async function exchangeFor(cli: Cli, person: Person, words: string, given: Where): Promise<string> {
   for (let { at } = given; ; ) {
     try {

@@ -12,9 +12,9 @@ export interface ContainerPlan {
   readonly container: ContainerSpec
   readonly name: string
   readonly marks: Variables
-  /** Has the variables of `splitVariables().plain`. Values in the arguments would be visible to every account. */
+  /** The file with `splitVariables().plain`. As arguments, the values would be visible to every account. */
   readonly envFile: string
-  /** The name of a pipe in the gate, from which a shell reads the other variables. */
+  /** The name of a FIFO in the gate folder, from which a shell reads `splitVariables().piped`. */
   readonly pipe: string | undefined
 }
 
@@ -33,10 +33,10 @@ export function createArguments(plan: CreatePlan): readonly string[] {
   const [program, ...rest] = commandOf(plan)
   return [
     ...['create', `--name=${name}`, `--label=${NODE_LABEL}=${plan.owner}`, '--pull=never'],
-    // The death of process 1 ends all others. Output is stored once, by the node.
+    // Killing PID 1 ends all processes in the container. The engine's log is off, because the node stores the output.
     ...(engine === 'podman' && isShellOnTerminal(spec) ? [] : ['--init']),
     ...['--log-driver=none', '--no-healthcheck', '--network=host'],
-    // The node's account can then signal every process, and owns the results.
+    // Run as the node's account, so that the node can signal every process and owns the result files.
     ...[`--user=${plan.user}`, '--userns=host', '--security-opt=label=disable'],
     `--shm-size=${plan.sharedMemoryMib}m`,
     mount(plan.gate, GATE_INSIDE, true),
@@ -46,7 +46,8 @@ export function createArguments(plan: CreatePlan): readonly string[] {
     ...(memoryMib === undefined ? [] : [`--memory=${memoryMib}m`, `--memory-swap=${memoryMib}m`]),
     ...(cores === undefined ? [] : [`--cpus=${cores}`]),
     ...(isConfined ? ['--cap-drop=ALL', '--security-opt=no-new-privileges'] : []),
-    // They let it write the folders of the image's own user. With CHOWN or SETUID it could pass for another account at the node's ports.
+    // These capabilities allow writing to the folders of the image's own user. CHOWN or SETUID would let the command impersonate another
+    // account at the node's ports.
     ...(isConfined && plan.user === '0:0' ? ['--cap-add=DAC_OVERRIDE', '--cap-add=FOWNER'] : []),
     ...(isConfined && engine === 'podman' ? ['--http-proxy=false'] : []),
     ...processArguments(plan),
@@ -74,10 +75,7 @@ export function execArguments(plan: ContainerPlan): readonly string[] {
   return ['exec', noDetachKeys(plan.engine), ...processArguments(plan), plan.name, ...commandOf(plan)]
 }
 
-/**
- * An engine writes the variables of a container to its disk, and its file of variables has one line for each. So secrets and values of
- * several lines are `piped`.
- */
+/** Secrets and multi-line values are `piped`, because the engine stores a container's variables on disk and an env file has one line per variable. */
 export function splitVariables(
   env: Variables,
   secretNames: readonly string[] = [],
@@ -90,7 +88,7 @@ export function splitVariables(
   const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
   const isForShell = ([name]: readonly [string, string]): boolean => /^[A-Za-z_]\w*$/.test(name)
   const needsPipe = !all.every(isPlain)
-  // A shell drops variables with other names, such as `discovery.type`, so `env` sets them after it.
+  // A shell drops variables whose names are not identifiers, such as `discovery.type`, so `env` sets those afterwards.
   const odd = needsPipe ? all.filter((one) => !isForShell(one)).map((one) => quoted(one.join('='))) : []
   const exports = all
     .filter((one) => !isPlain(one) && isForShell(one))
@@ -101,7 +99,7 @@ export function splitVariables(
   }
 }
 
-/** Podman as Debian ships it knows no default registry, and people write names as for Docker Hub. */
+/** Adds `docker.io/` to unqualified names, because users expect Docker Hub and Debian's podman has no default registry. */
 export function fullNameOf(image: string): string {
   return /^(localhost|[^/]*[.:][^/]*)\//.test(image) ? image : `docker.io/${image}`
 }
@@ -118,7 +116,7 @@ function processArguments({ spec, marks, envFile }: ContainerPlan): readonly str
   const streams = spec.terminal?.streams ?? []
   return [
     ...(readsInput(spec) ? ['--interactive'] : []),
-    // An engine's terminal carries all streams, and needs one for its own input.
+    // `--tty` merges all streams into one terminal, and requires the engine's own stdin to be a terminal.
     ...(streams.includes('stdin') && streams.includes('stdout') ? ['--tty'] : []),
     ...(spec.cwd === undefined ? [] : [`--workdir=${spec.cwd}`]),
     `--env-file=${envFile}`,
@@ -126,7 +124,7 @@ function processArguments({ spec, marks, envFile }: ContainerPlan): readonly str
   ]
 }
 
-/** Podman's process 1 leaves Ctrl-Z blocked for all programs below it. An interactive shell can be process 1 itself. */
+/** Podman's init leaves Ctrl-Z blocked for all its descendants, so an interactive shell runs as PID 1 instead. */
 function isShellOnTerminal({ terminal, argv: [program, ...rest] }: ExecutionSpec): boolean {
   const isInteractive =
     rest.every((word) => /^(-[il]+|--\w+)$/.test(word)) || rest.at(-1)?.endsWith(' -l') === true
@@ -135,7 +133,7 @@ function isShellOnTerminal({ terminal, argv: [program, ...rest] }: ExecutionSpec
 
 const readsInput = ({ input, terminal }: ExecutionSpec): boolean => (input ?? terminal) !== undefined
 
-/** By default the client holds back Ctrl-P, and ends at Ctrl-P Ctrl-Q. Docker cannot switch that off, so it gets keys that nobody types. */
+/** By default the client intercepts Ctrl-P and detaches on Ctrl-P Ctrl-Q. Docker cannot disable that, so it gets an unlikely sequence. */
 const noDetachKeys = (engine: EngineName): string =>
   `--detach-keys=${engine === 'podman' ? '' : 'ctrl-^,ctrl-@,ctrl-^,ctrl-@'}`
 
@@ -152,11 +150,11 @@ function gpuArguments(engine: EngineName, gpus: readonly string[]): readonly str
   return gpus.length === 0 ? [] : [`--gpus=${csv(`device=${gpus.join()}`)}`]
 }
 
-/** The account may open the files through its groups, which an engine drops by default. */
+/** Access to the device files may depend on the account's supplementary groups, which engines drop by default. */
 function deviceArguments({ engine, user, container: { deviceFiles = [] } }: CreatePlan): readonly string[] {
   if (deviceFiles.length === 0) return []
   const owners = user === '0:0' ? [] : new Set(deviceFiles.map(({ group }) => group))
-  // Without root, podman cannot map a group of the machine. It can only keep them all.
+  // Rootless podman cannot map a single host group. It can only keep all of them.
   const groups = engine === 'podman' ? ['keep-groups'] : [...owners]
   return [
     ...deviceFiles.map(({ path }) => `--device=${path}`),

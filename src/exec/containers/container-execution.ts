@@ -1,6 +1,6 @@
 /**
- * One command in a container. The node creates the container, and the guardian runs the engine's client as an ordinary command. The
- * guardian ends the container with signals, so its end does not wait for the engine.
+ * Runs one command in a container. The node creates the container, and the guardian runs the engine's client as an ordinary command. The
+ * guardian signals the container directly, so stopping it does not depend on the engine.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
@@ -29,7 +29,7 @@ import { containerNameOf, folderOf, gateOf } from './places.ts'
 import type { Removal } from './removal.ts'
 import { writeWhenRead } from './variable-pipe.ts'
 
-/** An engine that cannot start the container says why in its first lines. */
+/** How much initial error output is kept. If the container cannot start, the engine prints the reason there. */
 const HEAD_CHARS_MAX = 4096
 
 export interface ContainerContext {
@@ -39,7 +39,7 @@ export interface ContainerContext {
   readonly removal: Removal
   readonly directory: string
   readonly owner: string
-  /** The account of the node as a container sees it, and the variables that it lacks there. @throws CodedError */
+  /** Returns the node's account as seen in a container, and the variables that must be set for it there. @throws CodedError */
   readonly account: (
     signal: AbortSignal,
   ) => Promise<{ readonly user: string; readonly env: Readonly<Record<string, string>> }>
@@ -129,7 +129,7 @@ export class ContainerExecution implements Execution {
     const { input, terminal } = spec
     const argv = [engine.path, ...(isOwn ? startArguments(plan) : execArguments(plan))] as const
     const client = run(
-      // No variable of the task may reach the client, which runs on the machine itself.
+      // The task's variables must not reach the engine's client, which runs on the host.
       {
         executionId,
         argv,
@@ -178,7 +178,7 @@ export class ContainerExecution implements Execution {
     return { ...end, cause: 'spawn-failed', error: toCodedError(thrown).toShape() }
   }
 
-  /** What the guardian has measured and found left is about the engine's own programs. */
+  /** Drops `usage` and `left`, because they describe the engine's processes and not the command. */
   private async after(
     { usage: _usage, left: _left, ...end }: ExecutionEnd,
     plan: ContainerPlan,
@@ -188,7 +188,7 @@ export class ContainerExecution implements Execution {
     const failure = end.cause === 'exited' && end.exitCode !== 0 ? await this.failure(plan) : {}
     if (end.quiet) await removal.repairOwners(this.name)
     const removed = removal.remove(this.name, engine)
-    // The guardian sees nothing of a container in a virtual machine, as with Docker Desktop. There only the engine can tell.
+    // The guardian cannot see a container in a VM, as with Docker Desktop. There, only removal by the engine proves termination.
     const isProven = end.sawContainer === true || end.cause === 'spawn-failed' || (await removed)
     return { ...end, ...failure, quiet: end.quiet && isProven }
   }

@@ -11,9 +11,9 @@ import { Images } from './images.ts'
 import { Removal } from './removal.ts'
 import { StartedContainers, writeWrappers } from './wrappers.ts'
 
-/** An engine that was installed meanwhile is found after this time. */
+/** How long the engine lookup is cached, and so how soon a newly installed engine is found. */
 const SEARCH_EVERY_MS = 2000
-/** A stopping node waits this long for the removal of containers. Its next start does the rest. */
+/** How long a stopping node waits for containers to be removed. The remaining ones are removed at the next start. */
 const STOP_WAIT_MS = 3000
 
 interface ContainersInit {
@@ -40,7 +40,7 @@ export class Containers {
 
   constructor(init: ContainersInit) {
     this.init = init
-    // Without the marks, podman's long-lived process for the account does not count as a leftover.
+    // Drop the marker variables, so that podman's long-lived per-user process is not mistaken for a leftover.
     const inherited = Object.entries(guardianEnvironment(process.env, '')).filter(
       ([name]) => !name.startsWith(MARK_PREFIX),
     )
@@ -54,7 +54,7 @@ export class Containers {
     return this.search().engine
   }
 
-  /** Call this after the guardian's start. @returns the leftovers, which are terminated only when the containers that they have started are too. */
+  /** Call this after the guardian has started. @returns the leftovers; each counts as terminated only once the containers it started have stopped. */
   async start(leftovers: readonly Leftover[]): Promise<readonly Leftover[]> {
     const {
       guardian: { directory, owner },
@@ -121,7 +121,7 @@ export class Containers {
     const { started } = present(this.parts, 'the start of the containers')
     const ended = execution.ended.then(async (end) => {
       if (!end.quiet) this.sweepLater()
-      // Otherwise the guardian has asked the engine.
+      // Unless the guardian was lost, it has already asked the engine to end the command's containers.
       if (end.cause !== 'guardian-lost' || (await started.end(executionId))) return end
       this.sweepLater()
       return { ...end, quiet: false }
@@ -159,7 +159,7 @@ export class Containers {
     }
   }
 
-  /** An engine without root shows the account as root. Otherwise the image does not know the account, and programs need a name and a home. */
+  /** A rootless engine maps the account to root. Otherwise the uid is unknown to the image, so a user name and HOME must be set. */
   private async account(
     { name, path }: Engine,
     signal: AbortSignal,

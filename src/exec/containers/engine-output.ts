@@ -13,7 +13,7 @@ interface About {
 const LAYER_BYTES = /\b([0-9a-f]{12})\b.*?([\d.]+) ?([kKMGT]?)(i?)[bB] ?\/ ?([\d.]+) ?([kKMGT]?)(i?)[bB]/
 const LAYER_DONE = /\b([0-9a-f]{12})\b.*(Download complete|Verifying Checksum|Extracting|Pull complete| done)/
 
-/** Follows a pull that writes to a terminal. Only there do the engines count bytes. */
+/** Parses the progress of an image pull. The pull must write to a terminal, because only then do engines print byte counts. */
 export class PullProgress {
   private readonly layers = new Map<string, { bytes: number; total: number }>()
   private rest = ''
@@ -58,7 +58,7 @@ const cleaned = (line: string): string =>
     .slice(0, LIMITS.engineLineCharsMax)
     .toWellFormed()
 
-/** The line that names the cause. Docker adds lines about its help and its own logging. */
+/** Extracts the cause of a failure from stderr, skipping Docker's usage hints and log lines. */
 export function causeIn(stderr: string): string {
   const lines = stderr
     .split(/[\r\n]/)
@@ -96,7 +96,7 @@ export function startFailure({ engine, image }: About, stderr: string): CodedErr
   return new CodedError('container.not_started', { engine, image: fullNameOf(image), said: causeIn(stderr) })
 }
 
-/** Both engines only warn when they cannot enforce a limit. A machine that does not count swap still limits memory. */
+/** Finds the warning that engines print, instead of failing, when they cannot enforce a limit. Missing swap accounting is ignored, because memory is still limited. */
 export function ignoredLimit(stderr: string): string | undefined {
   return stderr
     .split('\n')
@@ -104,7 +104,7 @@ export function ignoredLimit(stderr: string): string | undefined {
     .find((line) => /limits are not supported|discarded/i.test(line))
 }
 
-/** Reads the words of catatonit and tini, which are process 1 with podman and Docker. @returns `undefined` when the program has started. */
+/** Parses the exec errors of catatonit and tini, the init processes of podman and Docker. @returns `undefined` if the program started. */
 export function programFailure(image: string, program: string, stderr: string): CodedError | undefined {
   const [, cause] =
     /^(?:ERROR \(catatonit:\d+\): failed to exec pid1|\[FATAL tini \(\d+\)\] exec .* failed): (No such file|Permission denied)/.exec(

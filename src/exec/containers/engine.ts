@@ -25,7 +25,7 @@ export type EngineCall = (
   signal?: AbortSignal,
 ) => Promise<Answer>
 
-/** Asks no daemon, so it is quick and starts none that waits behind its socket. */
+/** Contacts no daemon, so the lookup is fast and does not start a socket-activated one. */
 export function findEngine(setting: EngineName | 'auto' | 'off', env: NodeJS.ProcessEnv): Engine | undefined {
   for (const name of ENGINE_NAMES) {
     const isWanted = setting === name || (setting === 'auto' && (name === 'podman' || mayReachDocker(env)))
@@ -43,7 +43,7 @@ export function programIn(env: NodeJS.ProcessEnv, name: string): string | undefi
   }
 }
 
-/** Many machines have Docker's client alone, or an account outside its group. They would attract tasks and fail them. */
+/** Many machines have the Docker client but no daemon, or no permission to use it. They would accept container tasks and fail them. */
 function mayReachDocker(env: NodeJS.ProcessEnv): boolean {
   if (env['DOCKER_HOST'] || env['DOCKER_CONTEXT']) return true
   return ['/var/run', env['XDG_RUNTIME_DIR'] ?? '/run'].some((folder) => {
@@ -56,7 +56,7 @@ function mayReachDocker(env: NodeJS.ProcessEnv): boolean {
   })
 }
 
-/** For the node. The guardian has a call of its own, because it collects every child itself. */
+/** The node's `EngineCall`. The guardian has its own implementation, because it reaps all its children itself. */
 export function engineCall(env: NodeJS.ProcessEnv, stopped: AbortSignal): EngineCall {
   return ([program, ...args], timeout, signal) =>
     new Promise((resolve) => {

@@ -8,7 +8,7 @@ import type { EngineCall } from './engine.ts'
 import { closeGate, gateMarkOf } from './places.ts'
 import type { StartedContainers } from './wrappers.ts'
 
-/** The containers of one command: the one of its image, or those that it starts itself. */
+/** The containers of one command: the container it runs in, or those that it starts itself. */
 export class CommandContainers {
   /** See `ExecutionEnd.sawContainer`. */
   wasSeen = false
@@ -32,7 +32,7 @@ export class CommandContainers {
     return client?.isOwn ? [gateMarkOf(client.name)] : []
   }
 
-  /** The groups that get TERM or INT in place of the engine's client, which passes nothing on while its engine hangs. */
+  /** The process groups to send SIGTERM or SIGINT to. The engine's client is bypassed, because it forwards no signals if the engine hangs. */
   groupsIn(found: readonly ProcessInfo[]): readonly number[] {
     const groups = this.command.client === undefined ? [] : innerGroupsOf(found)
     this.wasSeen ||= groups.length > 0
@@ -45,14 +45,14 @@ export class CommandContainers {
     return !client?.isOwn || closeGate(this.directory, client.name)
   }
 
-  /** An engine needs more time than is left after KILL, so it is asked before. */
+  /** Asks the engine early to stop the containers that the command started, because too little time remains after SIGKILL. */
   stopStarted(): void {
     if (this.isStopping || !this.hasStartedAny) return
     this.isStopping = true
     this.started.stop(this.command.executionId).catch(() => undefined)
   }
 
-  /** Call this after KILL. @returns whether it is proven that no container runs that the command has started. */
+  /** Call this after SIGKILL. @returns whether all containers that the command started are proven to have stopped. */
   async endStarted(): Promise<boolean> {
     return !this.hasStartedAny || (await this.started.end(this.command.executionId))
   }
@@ -70,10 +70,10 @@ function innerGroupsOf(found: readonly ProcessInfo[]): readonly number[] {
   return [...new Set(first.map(({ group }) => group))]
 }
 
-/** Podman's monitor of a container. It leaves its parent and its environment behind, and ends by itself after the container. */
+/** Detects conmon, podman's container monitor. It detaches from its parent, drops its environment, and exits after the container. */
 export const isMonitor = ({ pid }: ProcessInfo): boolean => readStatus(pid)?.name === 'conmon'
 
-/** @param env has a mark, so that no execution takes the engine's client for an orphan of its own. */
+/** @param env contains a marker variable, so that no execution mistakes the engine's client for one of its orphans. */
 export function guardianCall(start: CommandStarter, env: NodeJS.ProcessEnv): EngineCall {
   return async (argv, timeoutMs) => {
     try {

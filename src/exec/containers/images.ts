@@ -26,7 +26,7 @@ interface SharedPull {
 }
 
 export class Images {
-  /** Why the engine does not work. It is asked again until it does. */
+  /** The engine's current failure, if any. The engine is rechecked until it recovers. */
   problem: CodedError | undefined
   onProblem: (() => void) | undefined
   private recheck: NodeJS.Timeout | undefined
@@ -62,7 +62,7 @@ export class Images {
     if (isUnknownImage(stderr)) return undefined
     if (/reference format|must be lowercase/.test(stderr)) throw pullFailure({ engine: name, image }, stderr)
     const failure = new CodedError('container.engine_failed', { engine: name, said: causeIn(stderr) })
-    // The fault may be that of this one name, which must not close the machine for all tasks.
+    // Check the engine first: an error specific to this image must not disable containers for all tasks.
     if (!(await this.works())) this.setProblem(failure)
     throw failure
   }

@@ -1,8 +1,8 @@
 /**
- * Where a node keeps what belongs to its containers, below the guardian's directory.
+ * Paths of a node's container state, under the guardian's directory.
  *
- * The *gate* of a container is an empty folder that is mounted into it. It is deleted before KILL, so a start that a hung engine carries out
- * later fails. It also marks the container: the kernel lists it among the mounts of every process inside, from before the program starts.
+ * A container's *gate* is an empty folder that is mounted into it. The gate is deleted before SIGKILL, so that a late start by a hung
+ * engine fails. It also identifies the container: it is among the mounts of every process inside, even before the program starts.
  */
 import { createHash } from 'node:crypto'
 import { readdirSync, rmSync } from 'node:fs'
@@ -12,7 +12,7 @@ import type { ExecutionId } from '../../base/index.ts'
 /** The path of the gate inside the container. */
 export const GATE_INSIDE = '/.populi'
 
-/** A container with this label and the owner's mark was created for `--image`. */
+/** Labels containers created for `--image`. Its value is the node's owner marker. */
 export const NODE_LABEL = 'populi.node'
 /** A container with this label was started by a command itself. */
 export const EXECUTION_LABEL = 'populi.execution'
@@ -25,7 +25,7 @@ export function containerNameOf(owner: string, executionId: ExecutionId): string
 
 export const containersFolder = (directory: string): string => join(directory, 'containers')
 
-/** Has the gate, and what the node needs to clean up after a crash. */
+/** The folder that holds a container's gate and the state needed to clean up after a crash. */
 export const folderOf = (directory: string, name: string): string => join(containersFolder(directory), name)
 
 export const gateOf = (directory: string, name: string): string => join(folderOf(directory, name), 'gate')

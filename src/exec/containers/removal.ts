@@ -1,7 +1,4 @@
-/**
- * Cleans up after containers: gives their files back to the node's account, and removes them from the engine. What an engine does not
- * answer is tried again, also after a restart of the node.
- */
+/** Cleans up after containers: returns their files to the node's account and removes the containers. Failed removals are retried, even after a node restart. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
@@ -21,7 +18,7 @@ interface RemovalInit {
   readonly owner: string
   readonly call: EngineCall
   readonly logger: Logger
-  /** Something is left for `sweep`. */
+  /** Called when a removal has failed and `sweep` must retry it. */
   readonly onLeft: () => void
 }
 
@@ -45,7 +42,7 @@ export class Removal {
     writeFileSync(this.markerPath(name), JSON.stringify({ engine, folders: own }))
   }
 
-  /** With rootless podman, `tar` or `chown` in a container gives files to users that the account can neither read nor delete. */
+  /** With rootless podman, `tar` or `chown` in a container can assign files to other uids, so that the account cannot read or delete them. */
   async repairOwners(name: string): Promise<void> {
     const track = this.read(name)
     const folders = track?.folders.filter((path) => existsSync(path)) ?? []
@@ -94,7 +91,7 @@ export class Removal {
     return namesIn(containersFolder(this.init.directory)).filter((name) => !this.kept.has(name))
   }
 
-  /** Asks an engine only if something is left. Its list also has containers that it created after the node had given up. @returns whether nothing is left. */
+  /** Retries pending removals, if any. Also removes containers that the engine created after the node gave up. @returns whether none is left. */
   async sweep(): Promise<boolean> {
     const { call, owner } = this.init
     let isClean = true
@@ -140,7 +137,7 @@ export class Removal {
     }
   }
 
-  /** Without a whole record, no container was created. */
+  /** A missing or incomplete record means that no container was created. */
   private read(name: string): z.output<typeof markerSchema> | undefined {
     try {
       return markerSchema.parse(JSON.parse(readFileSync(this.markerPath(name), 'utf8')))

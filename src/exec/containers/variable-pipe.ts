@@ -1,4 +1,4 @@
-/** Passes variables to the shell of a container through a named pipe, so that they are on no disk and in no list of processes. */
+/** Passes variables to a container's shell through a named pipe, which keeps them off the disk and out of process listings. */
 import { constants, openSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -11,7 +11,7 @@ export async function writeWhenRead(path: string, text: string, ended: AbortSign
     try {
       const fd = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK)
       const pipe = new Socket({ fd, readable: false, writable: true })
-      // A reader that has gone away shows in the end of the command.
+      // Write errors are ignored, because a reader that died shows up in the command's exit status.
       pipe.on('error', () => undefined).end(text, () => pipe.destroy())
       return
     } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * Containers that a command starts itself, with `docker run` or `podman run`. They belong to the engine, and would outlive the command.
- * So scripts with these names come first in its `PATH`. They label the container, and leave a record that says how to reach the engine.
+ * Tracks containers that a command starts with `docker run` or `podman run`, which would otherwise outlive it. Wrapper scripts named
+ * `docker` and `podman` come first in its `PATH`. They label the container and record how to reach the engine.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,20 +11,20 @@ import { EXECUTION_LABEL, namesIn } from './places.ts'
 export const wrappersFolder = (directory: string): string => join(directory, 'bin')
 const stateFolder = (directory: string): string => join(directory, 'started')
 
-/** Tells `run` from `create`. */
+/** Records whether `run` or `create` made the container. */
 const VERB_LABEL = 'populi.verb'
-/** A record that lacks it was cut short, before the engine was called. */
+/** Ends a complete record. If it is missing, the wrapper was interrupted before it called the engine. */
 const NOTICE_END = 'end'
 const ROUNDS_MAX = 4
 
-/** They choose the engine's daemon or storage. */
+/** Environment variables that select the engine's daemon or storage. */
 const ENGINE_VARIABLES =
   'HOME XDG_RUNTIME_DIR XDG_CONFIG_HOME XDG_DATA_HOME DOCKER_HOST DOCKER_CONTEXT DOCKER_CONFIG DOCKER_TLS_VERIFY DOCKER_CERT_PATH CONTAINER_HOST CONTAINER_CONNECTION CONTAINERS_CONF CONTAINERS_STORAGE_CONF'
 /** The options before the verb that take a value, from `docker --help` and `podman --help`. */
 const WITH_VALUE =
   '-H|--host|-c|--context|--config|-l|--log-level|--tlscacert|--tlscert|--tlskey|--connection|--url|--identity|--root|--runroot|--runtime|--runtime-flag|--storage-driver|--storage-opt|--cgroup-manager|--conmon|--events-backend|--hooks-dir|--module|--tmpdir|--volumepath|--imagestore|--ssh|--network-cmd-path'
 
-/** It looks for the engine only behind its own folder, because a node that runs in a task has wrappers too. */
+/** The script searches only the `PATH` entries after its own folder, because a node that runs inside a task has wrappers too. */
 const wrapperScript = (name: string, owner: string): string => `#!/bin/sh
 # Written by populi: a container that a task starts ends with the task.
 here=\${0%/*} real=
@@ -80,7 +80,7 @@ done
 exec "$real" "$@"
 `
 
-/** Only for engines that are installed, so that `command -v docker` tells the truth. @returns whether there is any. */
+/** Writes wrappers only for installed engines, so that `command -v docker` stays accurate. @returns whether any is installed. */
 export function writeWrappers(directory: string, owner: string, env: NodeJS.ProcessEnv): boolean {
   const folder = wrappersFolder(directory)
   // `PATH` cannot name a folder with a colon.
@@ -117,7 +117,7 @@ export class StartedContainers {
     return existsSync(join(this.folder, executionId))
   }
 
-  /** @returns whether every engine has confirmed that none of them runs. */
+  /** @returns whether every engine has confirmed that none of the execution's containers is running. */
   async stop(executionId: string): Promise<boolean> {
     const folder = join(this.folder, executionId)
     const ends = namesIn(folder).map((file) => {
@@ -129,7 +129,7 @@ export class StartedContainers {
     return (await Promise.all(ends)).every(Boolean)
   }
 
-  /** Call this when no process of the command is left that could start another one. */
+  /** Call this after all of the command's processes have exited, so that none can start another container. */
   async end(executionId: string): Promise<boolean> {
     try {
       if (!(await this.stop(executionId))) return false
@@ -140,7 +140,7 @@ export class StartedContainers {
     }
   }
 
-  /** A container stays in the engine's list as it would after `docker stop`, because its user may want its files. */
+  /** Stopped containers are kept, as after `docker stop`, because the user may want their files. */
   private async stopAt(
     engine: readonly [string, ...string[]],
     executionId: string,
@@ -162,7 +162,7 @@ export class StartedContainers {
       const states = await ask('container', 'inspect', format, ...ids)
       const { remove, stop } = endsOf(states.stdout, isDocker)
       if (states.isOk && remove.length + stop.length === 0) return true
-      // Otherwise the daemon starts it again at its own next start.
+      // Clear the restart policy, or the Docker daemon would start the container again when the daemon restarts.
       if (stop.length > 0 && isDocker) await ask('update', '--restart=no', ...stop)
       if (stop.length > 0) await ask('stop', '-t', '0', ...stop)
       if (remove.length > 0) await ask('rm', '--force', ...(isDocker ? [] : ['--time=0']), ...remove)
@@ -172,8 +172,8 @@ export class StartedContainers {
 }
 
 /**
- * Two kinds of containers are removed because they could start again: one of `run` whose start may be under way, and one of podman with a
- * restart policy, which older versions cannot change.
+ * Decides which containers to stop and which to remove. Those that could still start are removed: a pending `run`, and podman containers
+ * with a restart policy, which older versions cannot change.
  */
 function endsOf(
   states: string,

@@ -41,8 +41,6 @@ export interface FunctionSpec extends Pick<ExecutionSpec, 'executionId'> {
   readonly traceparent: string | undefined
   /** Environment variables for the function host. Ignored when the function runs in the node's own process. */
   readonly env: Readonly<Record<string, string>>
-  /**
-   * The call has GPUs of its own. Its host ends with it, because a process keeps what it has on a device until it ends.
-   */
+  /** The call has dedicated GPUs. Its host exits afterwards, because a process holds its GPU resources until it exits. */
   readonly hasDevices: boolean
 }

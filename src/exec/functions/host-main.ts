@@ -1,7 +1,6 @@
 /**
- * A function host: runs the calls of one function, one after another, in a process that can be killed. When the
- * guardian sends TERM, the host aborts the signal of the running call and leaves once the handler has settled. If the
- * handler ignores the signal, the host gets KILL like any command.
+ * A function host: runs the calls of one function sequentially, in a process that can be killed. On SIGTERM from the guardian, it aborts
+ * the running call and exits once the handler has settled. If the handler ignores the abort, the host gets SIGKILL like any command.
  *
  * Usage: node host-main.ts MODULE_URL NAME, with calls on stdin (`host-protocol.ts`).
  */
@@ -67,7 +66,7 @@ async function resultOf(call: CallMessage, signal: AbortSignal): Promise<CallRes
   return { ...result, isSpent: hasChildren() }
 }
 
-/** Leaves after everything printed so far was written. */
+/** Exits after flushing stdout and stderr. */
 function leave(): void {
   process.stderr.write('', () => process.stdout.write('', () => process.exit(0)))
 }

@@ -16,8 +16,8 @@ interface Waiting {
 }
 
 /**
- * The function hosts of a node: one for each concurrent call, at most `LIMITS.functionHostsMax`. Further calls wait in
- * the order of arrival. An idle host of another function is ended to make space for them.
+ * A node's function hosts: one per concurrent call, at most `LIMITS.functionHostsMax`. Further calls queue in FIFO order. An idle host of
+ * another function is stopped to free a slot.
  */
 export class HostPool {
   private readonly init: HostPoolInit

@@ -122,7 +122,7 @@ export class HostProcess implements CallHost {
     if (call === undefined) return
     const result = await call.take(stream, chunk)
     if (result === undefined || this.call !== call) return
-    // The call then ends when the host has ended, together with all processes that the call left.
+    // If the host cannot be reused, the call finishes only after the host and all its leftover processes have exited.
     if (!call.leavesHostClean(result, this.init.clock.now()))
       return this.end('its call left it unfit for another')
     this.call = undefined

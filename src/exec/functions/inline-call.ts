@@ -114,10 +114,7 @@ export class InlineCall implements Execution {
     this.init.guard.release(this)
   }
 
-  /**
-   * Checks the clock when the signal may be due. Renewals move that time, and timers stand still while the machine
-   * sleeps.
-   */
+  /** Aborts the call at `termAt`. Rereads the clock whenever the timer fires, because renewals move the deadline and timers pause during suspend. */
   private keepTime(): void {
     clearTimeout(this.timer)
     const leftMs = this.deadline.termAt - this.init.clock.now()

@@ -10,7 +10,7 @@ export async function invoke(
   context: FunctionContext,
 ): Promise<Omit<CallResult, 'isSpent'>> {
   try {
-    // The type of the input is the submitter's promise, as with any parsed JSON.
+    // The input is not validated: the submitter is trusted to send the right type.
     const value = await handler(JSON.parse(inputJson) as never, context)
     return { valueJson: valueText(value, name) }
   } catch (thrown) {

@@ -13,7 +13,6 @@ export class LoggedLines {
   private leftOut = 0
   private hasFailed = false
 
-  /** @param onFailed is called when the reader fails. */
   constructor(reader: OutputReader, onFailed: (reason: string) => void) {
     this.reader = reader
     this.onFailed = onFailed

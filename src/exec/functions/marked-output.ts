@@ -51,7 +51,7 @@ export class MarkedOutput {
     return bytes.subarray(0, end)
   }
 
-  /** The bytes held back. They are output after all when the stream ends here. */
+  /** The bytes held back as a possible start of the mark. If the stream ends here, they are ordinary output. */
   rest(): Uint8Array {
     return this.held
   }

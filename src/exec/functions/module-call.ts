@@ -28,7 +28,7 @@ export class ModuleCall implements Execution {
   deadline: ExecutionDeadline
   private readonly reader: OutputReader
   private readonly logger: Logger
-  /** Output that may be its beginning is held back, so it begins with a byte that UTF-8 never has. */
+  /** The mark starts with 0xff, which never occurs in UTF-8, so that text is never held back as a possible start of the mark. */
   private readonly mark = randomBytes(MARK_BYTES).fill(0xff, 0, 1)
   private readonly outputs = { stdout: new MarkedOutput(this.mark), stderr: new MarkedOutput(this.mark) }
   private readonly start = Promise.withResolvers<{ readonly pid: number }>()
@@ -87,10 +87,7 @@ export class ModuleCall implements Execution {
     return this.result
   }
 
-  /**
-   * Whether the host can take another call. A process keeps what it has on a GPU until it ends, so a host with GPUs
-   * cannot.
-   */
+  /** Whether the host can be reused. A host with GPUs cannot, because a process holds its GPU resources until it exits. */
   leavesHostClean(result: CallResult, now: BootMs): boolean {
     if (this.spec.hasDevices) return false
     return !this.wasToldToEnd && !result.isSpent && now + REUSE_MARGIN_MS < this.deadline.termAt
@@ -114,7 +111,7 @@ export class ModuleCall implements Execution {
     this.settle({ exitCode: 1, signal: undefined, cause, quiet, error })
   }
 
-  /** The host has ended. `end.quiet` says whether nothing of it is left. */
+  /** Called when the host has exited. `end.quiet` says whether all its processes are gone. */
   async hostEnded(end: ExecutionEnd): Promise<void> {
     const { result } = this
     if (result !== undefined && !this.wasToldToEnd) return this.finish(result, end.quiet)

@@ -1,4 +1,4 @@
-/** Tasks of all machines and of the history: one list, names for them, and calls that reach the machine that has them (ADR 0079). */
+/** Lists current and past tasks across the mesh, resolves task names, and routes calls to the machine that has the task (ADR 0079). */
 
 import { defineFeature } from '../feature.ts'
 import { findTask, tasksOfMesh } from './cli/find-task.ts'

@@ -1,4 +1,4 @@
-/** Which tasks a query lists, in which order, and how the pages of several sources become one. */
+/** Filters and sorts tasks for a query, and merges pages from several sources. */
 
 import { LIMITS } from '../../base/index.ts'
 import type {
@@ -17,7 +17,7 @@ export const newestFirst = (one: TaskCursor, other: TaskCursor): number =>
 
 const cursorOf = ({ createdUnixMs, taskId }: TaskCursor): TaskCursor => ({ createdUnixMs, taskId })
 
-/** A task without a name has that of its program. */
+/** The name defaults to the basename of the task's program. */
 export const nameOfTask = ({ name, argv: [program = ''] }: TaskView): string =>
   name ?? program.slice(program.lastIndexOf('/') + 1)
 
@@ -26,18 +26,18 @@ export const searchTextOf = ({ name = '', argv }: TaskView): string =>
 
 export const wordsOf = ({ text = '' }: TaskQuery): readonly string[] => text.toLowerCase().match(/\S+/g) ?? []
 
-/** Such a list leaves out model servers that were stopped, of which a night can have thousands. */
+/** An overview omits stopped model servers, because thousands can accumulate overnight. */
 const isOverview = (query: TaskQuery): boolean =>
   query.members !== 'all' && (query.name ?? query.idPrefix ?? wordsOf(query)[0]) === undefined
 
 export function fits(task: TaskView, query: TaskQuery): boolean {
   const { states, sinceUnixMs = 0, name, idPrefix = '', node, members, partOf, before } = query
   const { taskId, endedUnixMs = Number.POSITIVE_INFINITY } = task
-  // A worker knows no array, so it lists the member.
+  // A worker does not have the parent array, so it lists each array member separately.
   const isOwnLine = task.partOf === undefined || members === 'all' || task.source === 'worker'
   if (partOf === undefined ? !isOwnLine : task.partOf !== partOf) return false
   if (task.model !== undefined && task.state === 'cancelled' && isOverview(query)) return false
-  // An array is `queued` while its members run, and stands for them.
+  // An array is `queued` while its members run, so it also matches `running` when the members are folded into it.
   const state = task.reason === 'array_at_work' && members !== 'all' ? [task.state, 'running'] : [task.state]
   if (states?.some((one) => state.includes(one)) === false || endedUnixMs < sinceUnixMs) return false
   if (!taskId.startsWith(idPrefix) || (name !== undefined && nameOfTask(task) !== name)) return false
@@ -51,7 +51,7 @@ export function fits(task: TaskView, query: TaskQuery): boolean {
 export const rankOf = ({ source }: TaskView): number =>
   source === undefined ? 0 : { history: 1, worker: 2, note: 3 }[source]
 
-/** A page ends where the first of its sources does, because that one may have more tasks below. */
+/** The merged page stops at the newest `next` cursor of any source, because that source may have more tasks past it. */
 export function merged(pages: readonly Page[], limit: number): Page {
   const best = new Map<string, TaskView>()
   for (const task of pages
@@ -67,7 +67,7 @@ export function merged(pages: readonly Page[], limit: number): Page {
 export const pageOf = (tasks: readonly TaskView[], query: TaskQuery): Page =>
   merged([{ tasks: tasks.filter((task) => fits(task, query)), next: undefined }], query.limit)
 
-/** For the history and for other machines. */
+/** Drops the secrets and truncates the command, for storage in the history or for sending to other machines. */
 export function shortened({ secrets: _, ...task }: TaskView): TaskView {
   const argv: string[] = []
   let left: number = LIMITS.listedCommandCharsMax
@@ -79,11 +79,11 @@ export function shortened({ secrets: _, ...task }: TaskView): TaskView {
   return { ...task, argv }
 }
 
-/** Clauses for the end of a sentence. */
+/** One clause for each machine whose tasks are missing, to append to a sentence. */
 export const unaskedText = (unasked: readonly Unasked[]): string =>
   unasked.map(({ node, why }) => `; the tasks of ${node} are missing, because ${why}`).join('')
 
-/** The detailed view of a task of which only the short one is known. */
+/** Builds a detail view with empty fields for a task of which only the summary is known. */
 export const bareDetail = (task: TaskView): TaskDetailView => ({
   ...task,
   history: [],

@@ -1,4 +1,4 @@
-/** The control calls that find tasks, whichever machine they were typed on. */
+/** The control calls that find tasks, regardless of which machine they were submitted on. */
 
 import { type TaskId, toCodedError } from '../../base/index.ts'
 import {
@@ -13,7 +13,7 @@ import {
 import { ALL } from '../../node/roles/index.ts'
 
 export const ANYWHERE_CALLS = {
-  /** One page of tasks, with those of the history. Only an admin can ask other machines. */
+  /** One page of tasks, including the history. Only an admin can query other machines. */
   searchTasks: call({
     route: 'POST /v1/task-search',
     roles: ALL,
@@ -21,7 +21,7 @@ export const ANYWHERE_CALLS = {
     output: taskPageSchema,
     audit: NO_AUDIT,
   }),
-  /** The task that a person means, and the machines that might have a better one. */
+  /** Resolves a name or id prefix to a task. Also returns the machines that could not be asked and may have a better match. */
   findTask: call({
     route: 'POST /v1/task-name',
     roles: ALL,
@@ -34,7 +34,7 @@ export const ANYWHERE_CALLS = {
 /** Ids are random numbers of 49 bits, so nearly all have at least this many digits. */
 export const isWholeId = (typed: string): boolean => /^[1-9]\d{12,15}$/.test(typed)
 
-/** For a word that can also name a machine. @returns `undefined` when no task fits. @throws CodedError `task.ambiguous` */
+/** Resolves an argument that may name either a task or a machine. @returns `undefined` if no task matches. @throws CodedError `task.ambiguous` */
 export async function taskNamed(control: Pick<Control, 'as'>, typed: string): Promise<TaskId | undefined> {
   if (isWholeId(typed)) return typed as TaskId
   try {

@@ -3,7 +3,7 @@ import { CodedError, type TaskId } from '../../base/index.ts'
 import type { Client } from '../../node/control/index.ts'
 import type { ARTIFACT_CALLS, ArtifactsView } from './spec.ts'
 
-/** Reads a listed artifact, on the machine of its node. @throws CodedError `task.no_artifact` */
+/** Reads a listed artifact from disk, which works only on the machine that stores it. @throws CodedError `task.no_artifact` */
 export async function readArtifact(
   taskId: TaskId,
   { artifacts }: ArtifactsView,

@@ -19,9 +19,9 @@ import { GIVES } from '../../node/roles/index.ts'
 const artifactsRequestSchema = z.object({
   /** The absolute path of a file on this machine, which becomes an artifact of the task. */
   add: optional(text.min(1)),
-  /** The same in pieces, for a task of another machine. */
+  /** One piece of a file to add. Used instead of `add` when the task is on another machine. */
   piece: optional(z.object({ name: text.min(1), size: count, offset: count, base64: z.base64() })),
-  /** Whether the worker is first asked to send what it still has. */
+  /** Whether to first ask the worker for undelivered artifacts. */
   fetches: z.boolean(),
 })
 export type ArtifactsRequest = z.infer<typeof artifactsRequestSchema>

@@ -1,4 +1,4 @@
-/** Seals the state of the mesh in a file, and restores a machine from it. */
+/** Saves the state of the mesh in an encrypted file, and restores a machine from it. */
 
 import { defineFeature } from '../feature.ts'
 import { addBackup, addRestore } from './cli/backup.ts'

@@ -1,4 +1,4 @@
-/** The overview as a page for browsers. */
+/** The web dashboard, which shows the mesh overview in a browser. */
 
 import { defineFeature } from '../feature.ts'
 import { addDashboard } from './cli/dashboard.ts'

@@ -22,12 +22,12 @@ import type { ArtifactsView } from '../artifacts/spec.ts'
 import type { ListedTask, ModelsSummary, ScheduleSummary } from '../overview/render/index.ts'
 import type { OverviewView } from '../overview/spec.ts'
 
-/** Every browser may `see` the overview. `output` includes the command and history of a task, `stop` running it again, and `drain` the end of lending. */
+/** Every browser may `see` the overview. `output` also covers a task's command and history, `stop` covers rerunning a task, and `drain` covers turning lending off. */
 export const PAGE_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain'] as const
 export type PageRight = (typeof PAGE_RIGHTS)[number]
 const rights = list(z.enum(PAGE_RIGHTS))
 
-/** How a browser reaches the page. Without both fields it uses loopback. */
+/** How a browser reaches the dashboard. If neither field is set, it uses loopback. */
 const waySchema = z.object({
   /** The interface of an overlay network. */
   on: optional(text.max(LIMITS.idBytesMax)),
@@ -39,7 +39,7 @@ export type PageWay = z.infer<typeof waySchema>
 const pageLinkRequestSchema = waySchema.extend({
   /** Absent: all rights. */
   may: optional(rights),
-  /** Absent: the port of the last time. */
+  /** Defaults to the previously used port. */
   port: optional(count.max(65_535)),
   /** The link works only in a browser of this account, so other accounts gain nothing if they see it. */
   account: optional(count),
@@ -72,7 +72,7 @@ export type BrowsersRequest = z.infer<typeof browsersRequestSchema>
 export interface TaskContent {
   readonly detail: TaskDetailView
   readonly explanation: ExplanationView | undefined
-  /** Its end, or a sentence that says why there is none. */
+  /** The last lines of output, or the reason why there are none. */
   readonly output: { readonly lines: readonly string[] } | { readonly missing: string }
   /** Sentences about the uploaded folder and the results. */
   readonly files: readonly string[]
@@ -101,7 +101,7 @@ export interface PageCalls {
   'sign-in': { asks: { code: string }; gets: { key: string } }
   'sign-out': { asks: object; gets: object }
   look: {
-    /** After a failed call: the time from its start to the next answer. The link has come back within this time. */
+    /** The time from the start of a failed call to the next successful response: an upper bound for the reconnection time. */
     asks: { backAfterMs?: number }
     gets: {
       view: OverviewView
@@ -113,7 +113,7 @@ export interface PageCalls {
   machine: { asks: { node: string }; gets: { events: readonly NodeEvent[] } }
   schedules: { asks: object; gets: { schedules: readonly ScheduleSummary[] } }
   models: { asks: object; gets: ModelsSummary }
-  /** Without the right `output`, no command is shown, and `text` is a whole name. */
+  /** Without the `output` right, commands are hidden and `text` must match a task name exactly. */
   tasks: {
     asks: Pick<TaskQuery, 'text' | 'states' | 'before'> & { partOf?: string }
     gets: Omit<TaskPage, 'tasks'> & { tasks: readonly (ListedTask & { command: string | undefined })[] }
@@ -122,14 +122,14 @@ export interface PageCalls {
   /** One piece of the output. `next` is `from` for the next piece, and absent after the last. */
   output: { asks: { taskId: string; from: number }; gets: { base64: string; next: number | undefined } }
   search: { asks: { taskId: string; text: string }; gets: { lines: readonly string[]; count: number } }
-  /** An array or group stands for its members. */
+  /** An array or group is expanded to its members. */
   curves: {
     asks: { taskIds: readonly string[]; metric: string | undefined }
     gets: {
       metrics: readonly string[]
       metric: string | undefined
       tasks: readonly TaskCurve[]
-      /** Tasks were left out. */
+      /** Whether tasks were omitted because of the limit. */
       hasMore: boolean
       /** All tasks have ended, so the curves stay as they are. */
       isFinal: boolean
@@ -151,7 +151,7 @@ export const DASHBOARD_CALLS = {
     output: pageLinkSchema,
     audit: ({ on, via }) => ({ action: 'page.link', subject: on ?? via ?? '' }),
   }),
-  /** The browsers that may use the page, after those that the request names were signed out. */
+  /** Signs out the requested browsers, if any, and lists those still signed in. */
   browsers: call({
     route: 'POST /v1/page/browsers',
     roles: ALL,

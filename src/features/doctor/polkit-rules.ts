@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { commandLine } from '../../base/index.ts'
 
-/** Ordinary accounts may not read the rules of polkit, so the command leaves this file behind. */
+/** Marks that the rule was added. The command creates this file because ordinary accounts cannot read polkit's rules. */
 export const sleepRuleMark = (dataDir: string): string => join(dataDir, 'sleep-rule-added')
 
 export const allowSleepLock = (user: string, dataDir: string): string =>
@@ -17,6 +17,6 @@ function addRule(action: string, user: string, file: string): string {
   return `echo '${rule}' | sudo tee /etc/polkit-1/rules.d/50-${file}.rules`
 }
 
-/** A clause for an account that lacks the rule. */
+/** Advice for an account that lacks the rule, worded as part of a sentence. */
 export const sleepRuleAdvice = (user: string, dataDir: string): string =>
   `polkit lets ${user} keep this machine awake only while logged in at its screen, so it may suspend in the middle of a task; to allow that always, run ${allowSleepLock(user, dataDir)}`

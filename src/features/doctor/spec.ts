@@ -21,19 +21,19 @@ const addressTrial = z.object({
   via: optional(z.object({ name: short, mtu: optional(count) })),
   /** See `net/detour.ts`. */
   detour: optional(z.object({ through: short, insteadOf: short, ownHost: short })),
-  /** See `net/peer-trial.ts`. Only nodes tell each other. */
+  /** See `net/peer-trial.ts`. Only sent between nodes. */
   mac: optional(short),
-  /** The member has not announced the address. It comes from Tailscale or from `peer.addresses`. */
+  /** The peer has not announced this address, which comes from Tailscale or from `peer.addresses`. */
   isGuess: optional(z.boolean()),
 })
 export type AddressTrialView = z.infer<typeof addressTrial>
 
-/** How a port is opened on a machine. */
+/** A machine's firewall, which determines the command that opens a port. */
 const firewall = z.object({
   kind: z.enum(['ufw', 'firewalld', 'nft']),
   /** The chains of nftables that can drop incoming packets, such as `inet filter input`, as far as this account may see them. */
   chains: z.array(short).max(LIMITS.firewallChainsMax).readonly(),
-  /** The firewall of Hyper-V in Windows comes first. This is no `kind`, because version 0.2 refuses those that it does not know. */
+  /** Traffic passes the Hyper-V firewall of Windows first. Not a `kind`, because version 0.2 rejects unknown kinds. */
   isWsl: optional(z.boolean()),
 })
 export type FirewallView = z.infer<typeof firewall>
@@ -47,13 +47,13 @@ export const callBackSchema = z.object({
   trials: z.array(addressTrial).max(LIMITS.addressesMax).readonly(),
   firewall: optional(firewall),
   tailscale: optional(tailscaleOptions),
-  /** The hardware addresses of the node's machine. Only nodes tell each other. */
+  /** The MAC addresses of the node's machine. Only sent between nodes. */
   macs: optional(z.array(short).max(LIMITS.interfacesMax).readonly()),
 })
 export type CallBackView = z.infer<typeof callBackSchema>
 
 const tailscale = z.object({
-  /** Absent while it is connected, or the owner has switched it off. */
+  /** Absent while Tailscale is connected, or if the owner has switched it off. */
   state: optional(short),
   keyExpiresUnixMs: optional(number),
   options: optional(tailscaleOptions),
@@ -90,11 +90,11 @@ export const machineSchema = z.object({
   isDiskFull: z.boolean(),
   /** Absent where Tailscale does not run. */
   tailscale: optional(tailscale),
-  /** The account of a node that works for others and may not block a suspend. */
+  /** The node's account, if the node works for other machines and is not allowed to block a suspend. */
   sleepLockDeniedTo: optional(account),
-  /** The same for an account that may do so now, because it is logged in at the machine. */
+  /** The node's account, if it may block a suspend only while it is logged in at the machine. */
   sleepLockNeedsLoginOf: optional(account),
-  /** The folders that macOS keeps from the node, and the program that needs the permission. */
+  /** The folders to which macOS denies the node access, and the program that needs the permission. */
   deniedFolders: optional(z.object({ names: list(short), program: text.max(LIMITS.folderPathCharsMax) })),
   /** Absent unless the machine may be woken. */
   wake: optional(wakeCheckSchema),
@@ -105,20 +105,20 @@ export type MachineView = z.infer<typeof machineSchema>
 
 const member = z.object({
   node: nodeIdField,
-  /** From this node to the addresses of the member. */
+  /** Probes from this node to the peer's addresses. */
   there: list(addressTrial),
-  /** From the member to the addresses of this node. Absent unless the member has answered. */
+  /** Probes from the peer to this node's addresses. Absent unless the peer has answered. */
   back: optional(callBackSchema),
-  /** The member runs a version that cannot call back. */
+  /** The peer runs a version that cannot call back. */
   isTooOld: z.boolean(),
-  /** What the Tailscale of this machine knows of the member, if it can tell which machine that is. */
+  /** What the local Tailscale knows about the peer, if the peer's machine can be identified in the tailnet. */
   tailnet: optional(z.object({ host: short, isOnline: z.boolean(), keyExpiresUnixMs: optional(number) })),
-  /** Only for a member that was asked about itself. */
+  /** Only for a peer that is examined in detail. */
   machine: optional(machineSchema),
 })
 export type ExaminedMember = z.infer<typeof member>
 
-/** Without `node`, all members are examined. */
+/** Without `node`, all nodes are examined. */
 const doctorRequestSchema = z.object({ node: optional(text) })
 export type DoctorRequest = z.infer<typeof doctorRequestSchema>
 
@@ -126,17 +126,17 @@ const doctorSchema = z.object({
   members: list(member),
   machine: machineSchema,
   firewall: optional(firewall),
-  /** Its owner has switched it off, which matters only while machines are missing. */
+  /** The owner has switched Tailscale off, which matters only while machines are unreachable. */
   isTailscaleStopped: optional(z.boolean()),
   /** The warnings of `populi status`, with a code for each. */
   warnings: list(z.object({ code: text, message: text, hint: text })),
-  /** Settings that are less safe than those of a new machine, and work as they always did. */
+  /** Settings that still work, but are less safe than the defaults of a new machine. */
   cautions: optional(list(text)),
 })
 export type DoctorView = z.infer<typeof doctorSchema>
 
 export const DOCTOR_CALLS = {
-  /** Examines the connections to all members, or one member closely. */
+  /** Examines the connections to all peers, or one peer in detail. */
   doctor: call({
     route: 'POST /v1/doctor',
     roles: ALL,

@@ -43,7 +43,7 @@ const copyNoticeSchema = z.discriminatedUnion('type', [
     path: text,
     /** Files that the target had already. */
     unchanged: optional(count),
-    /** Links that lead nowhere, sockets and devices. */
+    /** Dangling links, sockets and devices. */
     skipped: optional(list(text)),
   }),
 ])
@@ -59,7 +59,7 @@ export type KeptRequest = z.infer<typeof keptRequestSchema>
 
 const size = { files: count, bytes: count }
 
-/** Times are spans, because the clocks of two machines differ. */
+/** Times are given as durations, because the clocks of two machines differ. */
 export const keptSchema = z.object({
   node: nodeIdField,
   /** Copies of folders in which commands run. */
@@ -81,7 +81,7 @@ const resultsRequestSchema = z.object({ does: z.enum(['get', 'delete']), attempt
 export type ResultsRequest = z.infer<typeof resultsRequestSchema>
 
 const snapshotRequestSchema = z.object({
-  /** `compare` and `release` are about `folder.snapshot` of the request. */
+  /** `compare` and `release` apply to `request.folder.snapshot`. */
   does: z.enum(['take', 'compare', 'release']),
   request: runRequestSchema,
   /** `compare` ignores later edits. */
@@ -129,7 +129,7 @@ export const FILES_CALLS = {
     isSlow: true,
     audit: NO_AUDIT,
   }),
-  /** The machine of a task, and where a path of its command lies there. */
+  /** Resolves a task-relative path to the task's machine and the path on that machine. */
   taskPath: call({
     route: 'POST /v1/tasks/:id/path',
     roles: ADMIN,

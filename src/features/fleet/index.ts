@@ -1,4 +1,4 @@
-/** Finds what depends on a machine, tries the mesh without it, and takes it out. */
+/** Finds what depends on a machine, tests the mesh without it, and removes it from the mesh. */
 
 import { defineFeature } from '../feature.ts'
 import { addAbsence } from './cli/absence.ts'

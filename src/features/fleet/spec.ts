@@ -21,7 +21,7 @@ export const needSchema = z.object({
   kind: z.enum(['vote', 'schedule', 'task', 'results', 'invite', 'client', 'model', 'rules']),
   /** Such as the name of the schedule or the id of the task. */
   name: fleetText,
-  /** `off`: it stops or waits as soon as the machine is off. `removed`: it suffers only if the machine never comes back. */
+  /** When the dependent is affected. `off`: as soon as the machine is off. `removed`: only if the machine never comes back. */
   when: z.enum(['off', 'removed']),
   /** A sentence for the user, and the remedy. */
   message: fleetText,
@@ -44,13 +44,13 @@ export type DependsRequest = z.infer<typeof dependsRequestSchema>
 
 export const absenceSpan = z.int().min(LIMITS.absenceMsMin).max(LIMITS.absenceMsMax)
 
-/** The report of the machine when it is back. */
+/** The absent machine's report after it has reconnected. */
 export const returnSchema = z.object({
-  /** From opening its connections until it was up to date. Absent if it has reached no leader. */
+  /** The time from reconnecting until the machine was up to date. Absent if it has reached no leader. */
   tookMs: optional(count),
-  /** Tasks that ran and ended on it while it was away. */
+  /** Tasks that ran and ended on the machine while it was disconnected. */
   ranOffline: count,
-  /** Tasks that were unfinished at its return, and those of them that have started exactly once. */
+  /** The number of tasks that were unfinished at the machine's return, and how many of them started exactly once. */
   kept: count,
   startedOnce: count,
   troubles: z.array(fleetText).max(LIMITS.absenceProblemsMax).readonly(),
@@ -58,7 +58,7 @@ export const returnSchema = z.object({
 export type ReturnReport = z.infer<typeof returnSchema>
 
 export const evidenceSchema = z.object({
-  /** The time for which the machine has been away so far, and the part of it in which the observer did not run. */
+  /** How long the machine has been disconnected so far, and for how much of that time the observer was not running. */
   awayMs: count,
   unwatchedMs: count,
   dueTimes: z.object({ all: count, ran: count }),
@@ -73,9 +73,9 @@ export const absenceSchema = z.object({
   fromUnixMs: unixMsField,
   forMs: absenceSpan,
   state: z.enum(['away', 'returning', 'passed', 'failed']),
-  /** Absent on the machine itself while it cannot reach the observer. */
+  /** Not set on the machine under test while it cannot reach the observer. */
   evidence: absent(evidenceSchema),
-  /** Sentences that say why it has failed or will fail. */
+  /** The reasons why the absence test has failed or will fail, as sentences. */
   failures: list(text),
 })
 export type AbsenceView = z.infer<typeof absenceSchema>
@@ -96,7 +96,7 @@ export const FLEET_CALLS = {
     isSlow: true,
     audit: NO_AUDIT,
   }),
-  /** Every machine may end its own absence. The rest needs the role of the request `absence.observe`. */
+  /** Every machine may end its own absence. Other actions need the role that the request `absence.observe` requires. */
   absence: call({
     route: 'POST /v1/absence',
     roles: ALL,

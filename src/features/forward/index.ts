@@ -1,4 +1,4 @@
-/** Ports of other machines on the loopback of this one. */
+/** Makes ports of other machines available on this machine's loopback. */
 
 import { defineFeature } from '../feature.ts'
 import { addForward } from './cli/forward.ts'

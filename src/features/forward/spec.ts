@@ -16,13 +16,13 @@ import { GIVES } from '../../node/roles/index.ts'
 const port = z.int().min(1).max(65_535)
 
 const forwardRequestSchema = z.object({
-  /** A node, or the id of a task of this node, which stands for the node that runs it. */
+  /** A node name, or the id of one of this node's tasks, which selects the node that runs the task. */
   to: text,
-  /** The port of that node. */
+  /** The port on the target node. */
   port,
-  /** The port here; 0: any free one. The same port as there when neither this nor `socket` is given. */
+  /** The local port, or 0 for any free port. Defaults to `port` unless `socket` is given. */
   localPort: optional(z.int().min(0).max(65_535)),
-  /** The absolute path of a unix socket, instead of a port here. */
+  /** The absolute path of a unix socket to open instead of a local port. */
   socket: optional(text),
 })
 export type ForwardRequest = z.infer<typeof forwardRequestSchema>
@@ -34,7 +34,7 @@ export type ForwardProblem = (typeof PROBLEMS)[number]
 const where = { node: absent(nodeIdField), port }
 
 const forwardNoticeSchema = z.discriminatedUnion('type', [
-  /** The port here is open. Exactly one of `localPort` and `socket` is set. */
+  /** The local listener is open. Exactly one of `localPort` and `socket` is set. */
   z.object({
     type: z.literal('open'),
     ...where,
@@ -50,7 +50,7 @@ const forwardNoticeSchema = z.discriminatedUnion('type', [
 export type ForwardNotice = z.infer<typeof forwardNoticeSchema>
 
 export const FORWARD_CALLS = {
-  /** Opens a port of another machine on the loopback of this one, until the caller goes away or the task ends. */
+  /** Opens a port of another machine on this machine's loopback, until the caller disconnects or the task ends. */
   forward: streamCall({
     route: 'POST /v1/forward',
     roles: GIVES,

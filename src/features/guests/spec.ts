@@ -13,7 +13,7 @@ const guestsSchema = z.object({
 export type GuestsView = z.infer<typeof guestsSchema>
 
 export const GUESTS_CALLS = {
-  /** Trusts or confines a submitter on this machine, tries the sandbox, and returns what is in force. */
+  /** Trusts or confines a submitter on this machine, tests the sandbox, and returns the effective settings. */
   guests: call({
     route: 'POST /v1/guests',
     roles: RUNS,

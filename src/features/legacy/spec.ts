@@ -1,4 +1,4 @@
-/** An item of a former hub's JSON stores that a mesh can take over, as it travels from the command to the node. */
+/** An importable item from a former hub's JSON stores, as the CLI sends it to the node. */
 
 import { z } from 'zod'
 import { LIMITS, type UnixMs } from '../../base/index.ts'
@@ -39,7 +39,7 @@ export const hubItemSchema = z.discriminatedUnion('kind', [
     traceparent: absent,
     senderNodeId: absent,
   }),
-  /** Keeps other nodes from the key until the time that the lease's holder was promised. */
+  /** Reserves the key for the holder until the lease's original expiry. */
   z.object({
     kind: z.literal('lease'),
     scopeKey: text,
@@ -54,7 +54,7 @@ export const hubItemSchema = z.discriminatedUnion('kind', [
 export type HubItem = z.output<typeof hubItemSchema>
 
 const hubImportSchema = z.object({
-  /** Names the hub: an item from the same hub is taken once. */
+  /** The name of the hub. Each item of a hub is imported only once. */
   source: text.min(1).max(LIMITS.idBytesMax),
   /** Only reports what would happen. */
   isTrial: z.boolean(),
@@ -67,7 +67,7 @@ const hubOutcomesSchema = z.array(text).readonly()
 export type HubOutcome = z.infer<typeof hubOutcomesSchema>[number]
 
 export const LEGACY_CALLS = {
-  /** Returns one outcome for each item. After an error, the earlier items are imported, and a repetition continues after them. */
+  /** Returns one outcome per item. After an error, the earlier items stay imported, and a retry continues with the rest. */
   importHub: call({
     route: 'POST /v1/hub',
     roles: ADMIN,

@@ -55,7 +55,7 @@ const listOf = (item: ValueKind<string>, what: string): ValueKind<readonly strin
 function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Readonly<Record<string, Value>>> {
   return {
     accepts,
-    // A command can contain a key.
+    // A command can contain an API key.
     isConfidential: true,
     read: (given) => {
       if (typeof given !== 'string' && (typeof given !== 'object' || Array.isArray(given)))

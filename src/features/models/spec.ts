@@ -17,9 +17,9 @@ import {
 import { ADMIN, ALL } from '../../node/roles/index.ts'
 
 const modelsRequestSchema = z.object({
-  /** Only the servers for this name, the one that would get a request first. */
+  /** Lists only the servers for this model, in the order in which a request would try them. */
   model: optional(text.max(LIMITS.modelNameCharsMax)),
-  /** With one of these, the node writes the setting and then follows all settings for models. */
+  /** If `enabled` or `share` is given, the node writes that setting and then reloads all model settings. */
   enabled: optional(z.boolean()),
   share: optional(z.boolean()),
 })
@@ -32,16 +32,16 @@ const modelSchema = z.object({
   server: text,
   /** `loaded` or `on_disk`, and for a server that its node starts also `stopped`, `fetching`, `waiting`, `starting` or `stopping`. `asleep` on a machine that can be woken. */
   state: text,
-  /** More about the state, for people. */
+  /** Human-readable details of the state. */
   detail: optional(text),
   sizeBytes: absent(number),
   fitsGpu: z.boolean(),
   openRequests: count,
-  /** The last request to it has failed a moment ago, so it is asked last. */
+  /** The server's last request failed recently, so it is tried last. */
   hasFailed: z.boolean(),
   /** Codes of the reason vocabulary; empty when the server can be asked. */
   reasons: list(text),
-  /** The same for people. */
+  /** `reasons` as human-readable text. */
   why: absent(text),
   /** Whether a request would wait for this server if no other one can take it. */
   mayWait: z.boolean(),
@@ -75,7 +75,7 @@ export const copiedSchema = z.object({
   bytes: count,
   /** The target had the same model already. */
   isUnchanged: z.boolean(),
-  /** Parts that the target's ollama has not imported as they were, such as `template`. */
+  /** Parts that the target's ollama changed during the import, such as `template`. */
   differs: list(text),
 })
 

@@ -21,7 +21,7 @@ interface Program {
   readonly minVramMib: number | undefined
 }
 
-/** A program that runs on each of some other machines while the server does. */
+/** A program that runs on other machines for as long as the server runs. */
 export interface HelperProgram extends Program {
   readonly machines: number
   /** The machines to choose from. `undefined`: those of the local network. */
@@ -41,7 +41,7 @@ export interface StartedModel extends Program {
   readonly helpers?: HelperProgram | undefined
 }
 
-/** A table as written. */
+/** A `[models.start.NAME]` table as the user wrote it. */
 export type StartTable = Readonly<Record<string, unknown>>
 
 const PORT_WORD = /\$PORT\b|\$\{PORT\}/g
@@ -72,7 +72,7 @@ type Read<Of extends Kinds> = {
   readonly command: readonly string[]
 }
 
-/** TOML reads a dot in a name as a further table, and puts every later line into the last table. */
+/** Hints for two TOML mistakes: a dot in a name starts a nested table, and every line after a table header belongs to that table. */
 function adviceOn(key: string, written: unknown): string {
   if (typeof written !== 'object' || Array.isArray(written)) return ''
   return Object.hasOwn(Object(written), 'command')

@@ -1,4 +1,4 @@
-/** The output of one task as text for `populi top` and the page: without colours, and with the last state of each progress bar. */
+/** The output of one task as text for `populi top` and the dashboard: without colours, and with the last state of each progress bar. */
 import { stripVTControlCharacters } from 'node:util'
 import { LIMITS } from '../../base/index.ts'
 

@@ -46,7 +46,7 @@ export type UsageView = z.infer<typeof usageSchema>
 const waitsSchema = z.object({
   /** How many tasks of the same submitter come before it. */
   ahead: absent(count),
-  /** The machines that lack least, with everything that must change there. */
+  /** The machines with the fewest unmet conditions, each with those conditions. */
   places: list(z.object({ node: nodeIdField, conditions: list(text) })),
 })
 
@@ -57,13 +57,13 @@ const taskShape = {
   state: taskState,
   node: absent(nodeIdField),
   leaseId: absent(leaseIdField),
-  /** Set when the submitter is the keeper of this machine's task. */
+  /** The machine on which the user created the task. Set only if it was handed over to a keeper. */
   typedOn: optional(nodeIdField),
   /** A code of the reason vocabulary. */
   reason: absent(text),
   /** The status of the task, in the words of `populi explain`. */
   now: text,
-  /** Only for a task that waits for a machine. Absent beyond the first ones. */
+  /** Set only for the first few tasks that wait for a machine. */
   waits: absent(waitsSchema),
 }
 
@@ -79,7 +79,7 @@ export const partSchema = z.object({
   ended: list(reportedTaskSchema),
   /** Tasks that were left out because there are too many. */
   moreTasks: count,
-  /** The tasks that it runs for other machines, which may be off. */
+  /** The tasks that this machine runs for other machines, which may be offline. */
   guests: list(
     z.object({
       taskId: taskIdField,
@@ -112,7 +112,7 @@ export type MeshMachineView = z.infer<typeof machineSchema>
 
 const meshTaskSchema = z.object({
   ...taskShape,
-  /** The machine that decides about the task: its keeper, or the one on which it was typed. */
+  /** The machine that manages the task: its keeper, or else the machine on which the user created it. */
   submitter: nodeIdField,
   createdUnixMs: unixMsField,
   /** The time at which it entered its state. */
@@ -123,13 +123,13 @@ export type MeshTaskView = z.infer<typeof meshTaskSchema>
 export const overviewSchema = z.object({
   /** The node that answers. */
   node: nodeIdField,
-  /** By its clock, like all times here. */
+  /** By the answering node's clock, like all times in this view. */
   atUnixMs: unixMsField,
   authority: authoritySchema,
   machines: list(machineSchema),
   /** Unfinished tasks of the whole mesh, the oldest first. */
   tasks: list(meshTaskSchema),
-  /** Those that have ended lately, the newest first. */
+  /** Recently ended tasks, the newest first. */
   ended: list(meshTaskSchema),
   banners: list(bannerSchema),
 })

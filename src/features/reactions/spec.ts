@@ -1,4 +1,4 @@
-/** The rules of `populi.toml` and their channels, as `populi reactions` shows them. No view has the address of a channel. */
+/** The rules of `populi.toml` and their channels, as `populi reactions` shows them. No view exposes a channel's URL. */
 
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
@@ -26,7 +26,7 @@ const reactionsSchema = z.object({
   channels: list(z.object({ name: text, type: text, waiting: count, counts })),
   /** Other machines that have rules. */
   others: list(text),
-  /** The names in `[paths]`, which a reload puts in force too. */
+  /** The names in `[paths]`, which a reload also applies. */
   paths: optional(list(text)),
   mutedUntilUnixMs: absent(number),
   /** Whole sentences that say what to do. */
@@ -38,7 +38,7 @@ const reactionsRequestSchema = z.discriminatedUnion('does', [
   z.object({ does: z.enum(['show', 'reload']) }),
   /** 0 ends the muting. */
   z.object({ does: z.literal('mute'), forMs: count.max(LIMITS.ruleSpanMsMax) }),
-  /** A test message, through the channel as the file has it now. */
+  /** Sends a test message through the channel as it is currently configured in the file. */
   z.object({ does: z.literal('send'), channel: text, text: absent(text) }),
 ])
 export type ReactionsRequest = z.infer<typeof reactionsRequestSchema>

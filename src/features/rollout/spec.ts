@@ -31,14 +31,14 @@ export const canarySchema = z.object({
 export type Canary = z.infer<typeof canarySchema>
 
 const wishSchema = canarySchema.extend({ share: optional(canarySchema.shape.share) })
-/** The options of a step. Empty lists stand for options that were not given. */
+/** The options of `rollout start` and `rollout next`. An empty list means that the option was not given. */
 export type CanaryWish = z.infer<typeof wishSchema>
 
 const rolloutRequestSchema = z.discriminatedUnion('does', [
   /** Without a feature: remote work, and the other features that are in use. */
   z.object({ does: z.literal('check'), feature: optional(z.enum(GATED_FEATURES)) }),
   z.object({ does: z.literal('start'), wish: wishSchema }),
-  /** `anyway` is the reason for going on although a gate does not say go. */
+  /** `anyway` is the user's reason for proceeding although a gate's verdict is not `go`. */
   z.object({
     does: z.literal('next'),
     wish: wishSchema,
@@ -60,7 +60,7 @@ const gateSchema = z.object({
   limit: text,
   /** The observation, including anything that is missing or wrong. */
   evidence: text,
-  /** During a rollout, a no-go switches remote work off. */
+  /** Whether a no-go at this gate switches remote work off during a rollout. */
   takesBack: z.boolean(),
 })
 export type GateView = z.infer<typeof gateSchema>
@@ -93,7 +93,7 @@ const rolloutSchema = z.object({
 })
 export type RolloutView = z.infer<typeof rolloutSchema>
 
-/** Whether an entry of the audit log is a message or an action of a rule, also of one that only watches. */
+/** Whether an audit entry is a message or action of a rule, including a watch-only rule. */
 export const isReaction = ({ type, detail }: NodeEvent): boolean =>
   type === 'control:done' &&
   String(detail['who']).startsWith('rule ') &&
@@ -108,7 +108,7 @@ export const wrongIds = (entries: readonly NodeEvent[]): ReadonlySet<number> =>
   )
 
 export const ROLLOUT_CALLS = {
-  /** The gates and stages of a rollout, after the step that the request names. */
+  /** Performs the requested step, and returns the gates and stages of the rollout. */
   rollout: call({
     route: 'POST /v1/rollout',
     roles: ALL,
@@ -122,7 +122,7 @@ export const ROLLOUT_CALLS = {
   }),
 }
 
-/** In the data directory. The command line writes it, because the drill needs no running node. */
+/** The drill result, in the data directory. The CLI writes it, because the drill needs no running node. */
 export const DRILL_FILE = 'drill.json'
 
 const trialSchema = z.object({

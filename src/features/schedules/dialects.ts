@@ -1,14 +1,11 @@
-/** Patterns of other programs that are valid here, too, and mean something else. */
+/** Warns about patterns from other cron dialects that are valid here but have a different meaning. */
 
 const WEEKDAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat']
 const FIELDS = ['second', 'minute', 'hour', 'day', 'month', 'weekday']
 
 const isFree = (field: string): boolean => field === '*' || field === '?'
 
-/**
- * Says how the pattern is read, if its author may have meant something else.
- * @param isValid whether a text is a pattern.
- */
+/** Explains how the pattern is interpreted, if its author may have meant something else. @param isValid whether a string is a valid cron pattern. */
 export function dialectWarning(cron: string, isValid: (cron: string) => boolean): string | undefined {
   const fields = cron.split(' ')
   if (fields.length < 5) return undefined
@@ -22,7 +19,7 @@ export function dialectWarning(cron: string, isValid: (cron: string) => boolean)
 function withYear(fields: readonly string[], isValid: (cron: string) => boolean): string | undefined {
   const [minute = '', hour = '', day = '', month = '', weekday = '', year] = fields
   const isAws = day === '?' || weekday === '?'
-  // Nobody writes a year after a pattern without a minute and an hour, but that is the usual way to count seconds.
+  // A pattern with only wildcards after its first field is the usual way to write "every N seconds", so its last field is not a year.
   const countsSeconds = !isAws && minute.startsWith('*') && fields.slice(1).every(isFree)
   if (year !== '*' || countsSeconds) return undefined
   const meant = [minute, hour, day, month, isAws ? byName(weekday, 1) : weekday]
@@ -39,7 +36,7 @@ function otherWeekdays(fields: readonly string[]): string | undefined {
   return `the weekday ${weekday} is ${here} here and ${there} for Quartz and AWS, so write the name that you mean`
 }
 
-/** Numbers after `#` and `/` are counts. */
+/** Replaces weekday numbers with names, except after `#` and `/`, where numbers are counts. */
 const byName = (weekdays: string, sunday: number): string =>
   weekdays.replace(/(?<![#/\d])\d(?!\d)/g, (digit) => WEEKDAYS[(Number(digit) - sunday + 7) % 7] ?? digit)
 

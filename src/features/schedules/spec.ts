@@ -25,7 +25,7 @@ import { ADMIN } from '../../node/roles/index.ts'
 const runSchema = z.object({
   run: count,
   version: count,
-  /** `waiting`: no machine has a lease for it at the moment. */
+  /** `waiting`: no machine currently holds a lease for the run. */
   state: z.enum(['waiting', 'running', 'completed', 'failed', 'cancelled', 'missed']),
   /** Absent for a manual run. */
   dueUnixMs: absent(unixMsField),
@@ -34,15 +34,15 @@ const runSchema = z.object({
   beganUnixMs: unixMsField,
   tookMs: absent(count),
   node: absent(text),
-  /** The run is this task on its node. */
+  /** The id of the run's task on `node`. */
   taskId: absent(taskIdField),
-  /** More than 1 when it had to begin again. */
+  /** More than 1 if the run was restarted. */
   attempts: count,
   exitCode: absent(number),
   signal: absent(text),
   reason: absent(text),
   errorCode: absent(text),
-  /** A sentence that says why it failed or was missed. */
+  /** Why the run failed or was missed, as a sentence. */
   error: absent(text),
 })
 export type ScheduleRunView = z.infer<typeof runSchema>
@@ -54,7 +54,7 @@ const settingsSchema = z.object({
   argv: list(text),
   /** Only the names, because values may be secret. */
   variables: list(text),
-  /** The names of the secrets that its machine has stored. */
+  /** Names of secrets stored on the machine named by `on`. */
   secrets: optional(list(text)),
   cwd: absent(text),
   on: absent(text),
@@ -65,10 +65,10 @@ const settingsSchema = z.object({
 
 const versionSchema = z.object({
   version: count,
-  /** The machine on which it was typed. */
+  /** The machine on which this version was created. */
   author: text,
   atUnixMs: unixMsField,
-  /** Absent when this node cannot read them. */
+  /** Absent when this node cannot parse the settings. */
   settings: absent(settingsSchema),
 })
 export type ScheduleVersionView = z.infer<typeof versionSchema>
@@ -76,22 +76,22 @@ export type ScheduleVersionView = z.infer<typeof versionSchema>
 const scheduleSchema = versionSchema.extend({
   name: text,
   paused: z.boolean(),
-  /** Its machine begins the runs by itself while there is no leader. */
+  /** The machine named by `on` starts the runs on its own while there is no leader. */
   runsWithoutLeader: optional(z.literal(true)),
-  /** Its author has left or was expelled, so it does not run. */
+  /** The author has left or was expelled, so the schedule does not run. */
   isOrphaned: optional(z.literal(true)),
-  /** Its pattern or zone was stored by an older version, and probably does not mean what its author thought. */
+  /** Set if the pattern or zone probably does not mean what the author intended, such as one stored by an older version. */
   warning: optional(text),
   nextUnixMs: absent(unixMsField),
   /** The next due times, from `nextUnixMs` on. Only in the answer to `add`. */
   comingUnixMs: optional(list(unixMsField)),
-  /** The oldest due time that has passed and is neither a run nor missed yet. */
+  /** The oldest past due time that has been neither run nor recorded as missed. */
   dueSinceUnixMs: absent(unixMsField),
-  /** The machines that can run it, now or when they are back. */
+  /** The machines that can run the schedule, now or once they are available again. */
   machines: list(text),
   /** A sentence that says why no run can start now. */
   obstacle: absent(text),
-  /** Both lists begin with the newest. */
+  /** `runs` and `olderVersions` are sorted newest first. */
   runs: list(runSchema),
   olderVersions: list(versionSchema),
 })
@@ -101,20 +101,20 @@ export type ScheduleView = z.infer<typeof scheduleSchema>
 const planSchema = z.object({
   settings: settingsSchema,
   machines: list(text),
-  /** `renews`: the settings are equal, but no machine runs them for their present author. */
+  /** `renews`: the settings are unchanged, but no machine will run the schedule for its current author. */
   effect: z.enum(['adds', 'changes', 'renews', 'none']),
-  /** The names of variables that get another value. */
+  /** The names of the variables whose value changes. */
   changedVariables: list(text),
 })
 export type SchedulePlanView = z.infer<typeof planSchema>
 
 const schedulesSchema = z.object({
   schedules: list(scheduleSchema),
-  /** In the answer to `plan`, beside the schedule as it is now. */
+  /** Only in the response to `plan`, where `schedules` holds the current schedule. */
   plan: optional(planSchema),
-  /** In the answer to a change: the machine that may be running the schedule by itself, and is out of reach. */
+  /** In the response to a change: an unreachable machine that missed the change and may be running the schedule on its own. */
   unheardBy: optional(text),
-  /** Present while this node reaches no leader. The schedules are then those of its own copy. */
+  /** Present while this node cannot reach a leader. The schedules then come from its local replica. */
   noLeaderSinceUnixMs: absent(unixMsField),
 })
 export type SchedulesView = z.infer<typeof schedulesSchema>
@@ -138,7 +138,7 @@ const name = text
 const scheduleRequestSchema = z.discriminatedUnion('does', [
   z.object({ does: z.literal('list') }),
   z.object({ does: z.enum(['show', 'remove', 'pause', 'resume', 'cancel']), name }),
-  /** `seen`: the version that a person has read. Without it, a version of a machine that has left is not adopted. */
+  /** `seen`: the version that the user has reviewed. Required to adopt a schedule whose author has left the mesh. */
   z.object({ does: z.literal('adopt'), name, seen: optional(count) }),
   z.object({
     does: z.literal('add'),
@@ -147,20 +147,20 @@ const scheduleRequestSchema = z.discriminatedUnion('does', [
     replaces: z.boolean(),
     pauses: optional(z.boolean()),
   }),
-  /** Is refused for the same reasons as `add`, and changes nothing. */
+  /** A dry run of `add`, with the same validation. */
   z.object({ does: z.literal('plan'), name, settings: givenScheduleSchema }),
-  /** Without `version`: to the one before the present one. */
+  /** `version` defaults to the previous version. */
   z.object({ does: z.literal('rollback'), name, version: optional(count) }),
   z.object({ does: z.literal('run'), name, env: runRequestSchema.shape.env }),
 ])
 export type ScheduleRequest = z.infer<typeof scheduleRequestSchema>
 
-/** Without `run`: the newest one that has started, or with `follow` also one that waits. */
+/** `run` defaults to the newest started run. With `follow`, a waiting run counts too. */
 const scheduleLogRequestSchema = logRequestSchema.extend({ name, run: optional(count) })
 export type ScheduleLogRequest = z.infer<typeof scheduleLogRequestSchema>
 
 export const SCHEDULE_CALLS = {
-  /** Lists the schedules, or shows or changes one, which is then the only one in the answer. */
+  /** Lists all schedules, or shows or changes one schedule and returns only that schedule. */
   schedules: call({
     route: 'POST /v1/schedules',
     roles: ADMIN,
@@ -182,7 +182,7 @@ export const SCHEDULE_CALLS = {
   }),
 }
 
-/** A run within this time counts as punctual, so that an election never makes a schedule miss one. */
+/** A run that starts within this delay counts as on time, so that an election never causes a missed run. */
 export const PUNCTUAL_MS = 60_000
 
 export const SCHEDULE_NAME = wordKind(

@@ -24,7 +24,7 @@ export const CRON = wordKind(
     const fields = text.split(' ').length
     if (!text.startsWith('@') && fields !== 5 && fields !== 6) return new Refused()
     try {
-      // `Cron` alone would also take a date.
+      // Validates with `CronPattern`, because `Cron` would also accept a date.
       new CronPattern(text, undefined, SYNTAX)
       return readingsOf(text).nextRun(new Date(0)) === null ? new Refused('there is no such day') : text
     } catch (thrown) {
@@ -56,7 +56,7 @@ const MEANT_ZONES: Readonly<Record<string, string>> = {
   MST: 'America/Denver or America/Phoenix',
 }
 
-/** For a zone that is typed now. Stored schedules are read with `ZONE`. */
+/** Validates a zone in new input, refusing ambiguous abbreviations. Stored schedules are parsed with `ZONE`. */
 export const NEW_ZONE = mapKind(ZONE, (zone) => {
   if (!/^[a-z]{3}$/i.test(zone) || CLEAR_ABBREVIATIONS.test(zone)) return zone
   const meant = MEANT_ZONES[zone.toUpperCase()]
@@ -66,8 +66,8 @@ export const NEW_ZONE = mapKind(ZONE, (zone) => {
 })
 
 /**
- * In a crontab, a day or weekday that begins with `*` makes both of them necessary. For `croner` either one is enough,
- * unless the weekday begins with `+`. Released versions read that sign too, so it is stored with the pattern.
+ * In a crontab, day and weekday must both match if either begins with `*`. In `croner` one match is enough, unless the weekday begins
+ * with `+`, so this adds the `+`. Released versions understand it too, so it is stored with the pattern.
  */
 export function asInCrontab(cron: string): string {
   const fields = cron.split(' ')
@@ -86,7 +86,7 @@ function unclearWeekday(term: string): string | undefined {
   return /^\+?(0|sun)-sun/.test(term) ? 'write sun for that day, or * for all days' : undefined
 }
 
-/** For a pattern that is typed now. */
+/** Validates a pattern in new input. Stored schedules are parsed with `CRON`. */
 export const NEW_CRON = mapKind(CRON, (cron) => {
   const weekdays = cron.slice(cron.lastIndexOf(' ') + 1).toLowerCase()
   const [remedy] = weekdays.split(',').flatMap((term) => unclearWeekday(term) ?? [])
@@ -95,7 +95,7 @@ export const NEW_CRON = mapKind(CRON, (cron) => {
     : new Refused(`programs read the weekdays ${weekdays} differently; ${remedy}`)
 })
 
-/** Says how a pattern is read that another program reads differently. */
+/** A warning if another cron dialect would interpret the pattern differently. */
 export const cronWarning = (cron: string): string | undefined =>
   dialectWarning(cron, (text) => !(CRON.read(text) instanceof Refused))
 
@@ -104,7 +104,7 @@ const readingsOf = (cron: string): Cron => new Cron(cron, { ...SYNTAX, utcOffset
 const offsetFormat = (timeZone: string): Intl.DateTimeFormat =>
   new Intl.DateTimeFormat('en', { timeZone, year: 'numeric', timeZoneName: 'longOffset' })
 
-/** The offset of a zone changes at `at`. Where it does not change, both offsets are the same. */
+/** A change of a zone's UTC offset at time `at`. If there is no change, both offsets are equal. */
 interface Change {
   readonly at: number
   readonly beforeMs: number
@@ -132,12 +132,12 @@ export class Timetable {
       const due = this.nextAround(this.changeAround(day), from)
       const dayEnd = (day + 1) * DAY_MS
       if (due <= dayEnd || due === NEVER) return due
-      // The offset may be another one by then.
+      // The UTC offset may change before `due`, so the search is repeated closer to it.
       from = Math.max(dayEnd, due - DAY_MS)
     }
   }
 
-  /** The newest due time later than `after` and not later than `until`. The effort hardly depends on how many there are. */
+  /** The latest due time in (`after`, `until`]. Uses binary search, so the cost barely depends on the number of due times. */
   newest(after: number, until: number): UnixMs | undefined {
     let found = this.next(after)
     if (found > until) return undefined
@@ -150,7 +150,7 @@ export class Timetable {
     return unixMs(found)
   }
 
-  /** The number of such due times, up to `LIMITS.scheduleMissedCountedMax`. */
+  /** The number of due times in (`after`, `until`], capped at `LIMITS.scheduleMissedCountedMax`. */
   count(after: number, until: number): number {
     let times = 0
     for (let due = this.next(after); due <= until && times < LIMITS.scheduleMissedCountedMax; times++)
@@ -172,7 +172,7 @@ export class Timetable {
     return (this.readings.nextRun(new Date(reading))?.getTime() ?? NEVER) - offsetMs
   }
 
-  /** The previous day is included, because a change has effects for as long as the clocks were moved. */
+  /** Searches the previous day too, because a clock change affects due times after it for the length of the shift. */
   private changeAround(day: number): Change {
     if (this.known?.day === day) return this.known.change
     let [early, at] = [(day - 1) * DAY_MS, (day + 1) * DAY_MS]

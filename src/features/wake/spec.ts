@@ -54,7 +54,7 @@ export const wakeCheckSchema = z.object({
     )
     .max(LIMITS.wakeCardsMax)
     .readonly(),
-  /** The account of a node that has to suspend its machine and may not. */
+  /** The node's user account, if the node is configured to suspend the machine but lacks permission. */
   suspendDeniedTo: optional(plainName),
 })
 export type WakeCheck = z.infer<typeof wakeCheckSchema>
@@ -80,7 +80,7 @@ const wakeSettingsSchema = z.object({
 export type WakeSettingsView = z.infer<typeof wakeSettingsSchema>
 
 export const WAKE_CALLS = {
-  /** Has the magic packet sent to a machine, and waits until the machine answers. */
+  /** Sends the magic packet to a machine, directly or through a peer, and waits until the machine answers. */
   wake: streamCall({
     route: 'POST /v1/wake',
     roles: GIVES,

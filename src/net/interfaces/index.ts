@@ -1,4 +1,4 @@
-/** net/interfaces: which network interfaces this machine has, and what they are for. Loads no part of the network. */
+/** net/interfaces: lists and classifies this machine's network interfaces. Importing it does not load the networking stack. */
 export {
   type InterfaceTable,
   type OwnInterface,

@@ -8,15 +8,15 @@ export type InterfaceTable = Readonly<Record<string, readonly NetworkInterfaceIn
 export interface OwnInterface {
   readonly name: string
   readonly kind: InterfaceKind | 'loopback'
-  /** Traffic to the internet leaves through it. */
+  /** Whether the default route uses this interface. */
   readonly isDefault: boolean
-  /** Without link-local ones, which are valid on one link only. */
+  /** Excludes link-local addresses, which are valid on one link only. */
   readonly addresses: readonly string[]
 }
 
 const LINK_LOCAL = /^(fe[89ab]|169\.254\.)/i
 
-/** Interfaces without an address are missing, and so are those that are down. */
+/** Omits interfaces that are down or have no address. */
 export function ownInterfaces(table: InterfaceTable = networkInterfaces()): readonly OwnInterface[] {
   const defaults = defaultInterfaces()
   return Object.entries(table).flatMap(([name, infos = []]) => {
@@ -28,8 +28,8 @@ export function ownInterfaces(table: InterfaceTable = networkInterfaces()): read
 }
 
 /**
- * The addresses at which a server that listens on all interfaces can be reached, loopback last. Those of container
- * bridges are missing, because another machine that dials them reaches itself or a container of its own.
+ * The addresses of a server that listens on all interfaces, loopback last. Container bridges are omitted, because another machine that
+ * dials their addresses reaches itself or one of its own containers.
  */
 export function reachableAddresses(table?: InterfaceTable): readonly string[] {
   return ownInterfaces(table)

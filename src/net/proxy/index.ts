@@ -23,8 +23,8 @@ export function routesTo(host: string, proxy: Route): readonly Route[] {
 }
 
 /**
- * The proxy resolves a host name. `signal` has no effect once the connection is made.
- * @throws CodedError `net.proxy_failed`, with the detail `isUnusable` when the fault is the proxy's and not the destination's.
+ * Connects through a SOCKS5 proxy, which also resolves host names. `signal` has no effect once the connection is made.
+ * @throws CodedError `net.proxy_failed`, with the detail `isUnusable` when the proxy failed rather than the destination.
  */
 export async function connectThrough(
   proxy: string,
@@ -50,7 +50,7 @@ export async function connectThrough(
     return socket
   } catch (thrown) {
     socket.destroy()
-    // The library's error has its options, and so the password. Only its message is kept.
+    // Keep only the message: the library's error carries its options, which include the password.
     const reason = signal.aborted ? 'no answer in time' : (thrown as Error).message
     const isUnusable = !signal.aborted && !reason.includes('rejected connection')
     throw new CodedError('net.proxy_failed', { proxy: `${url.hostname}:${server.port}`, reason, isUnusable })

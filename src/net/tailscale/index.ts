@@ -1,6 +1,6 @@
 /**
- * net/tailscale: asks the Tailscale of this machine about its tailnet. Every account may read these two answers of its local API.
- * `ipn/ipnstate` and `ipn/prefs.go` in Tailscale's sources describe them.
+ * net/tailscale: reads `status` and `prefs` from Tailscale's local API, which any local user may do. `ipn/ipnstate` and `ipn/prefs.go` in
+ * Tailscale's sources describe the responses.
  */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,7 +10,7 @@ import { isIP } from 'node:net'
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 
-/** The usual one, that of macOS, those of Synology's DSM 6 and 7 and of QNAP (`paths/paths.go`), of the snap, and of the container image. */
+/** Socket paths of tailscaled: the default, macOS, Synology DSM 6 and 7, QNAP (`paths/paths.go`), the snap, the container image. */
 const SOCKETS = [
   '/var/run/tailscale/tailscaled.sock',
   '/var/run/tailscaled.socket',
@@ -20,10 +20,10 @@ const SOCKETS = [
   '/var/snap/tailscale/common/socket/tailscaled.sock',
   '/tmp/tailscaled.sock',
 ]
-/** The application for macOS has no socket, and is its own command line. */
+/** The macOS app has no socket; its binary doubles as the CLI. */
 const MAC_APP = '/Applications/Tailscale.app/Contents/MacOS/Tailscale'
 const MAC_ARGUMENTS = { status: ['status', '--json'], prefs: ['debug', 'prefs'] } as const
-/** The service answers only requests for this name, so that no web page can make a browser ask. */
+/** tailscaled requires this `Host` header, so that a web page cannot query it through a browser. */
 const HOST = 'local-tailscaled.sock'
 
 export interface TailnetMachine {
@@ -32,12 +32,12 @@ export interface TailnetMachine {
   readonly dnsName: string
   readonly addresses: readonly string[]
   readonly userId: number | undefined
-  /** It is connected to Tailscale's control server. */
+  /** Whether the machine is connected to Tailscale's control server. */
   readonly isOnline: boolean
   readonly keyExpiresUnixMs: number | undefined
   /** The relay of Tailscale through which current traffic goes, because there is no direct path. */
   readonly relay: string | undefined
-  /** Networks that it forwards to, such as `192.168.1.0/24`. */
+  /** The subnets that the machine routes to, such as `192.168.1.0/24`. */
   readonly routes: readonly string[]
 }
 
@@ -45,7 +45,7 @@ export interface Tailnet {
   /** Such as `Running`, `Stopped` or `NeedsLogin`. */
   readonly state: string
   readonly self: TailnetMachine | undefined
-  /** Without phones, rented exit nodes, and machines of people with whom this one is only shared. */
+  /** Excludes phones, rented exit nodes, and machines of outside users with whom this machine is shared. */
   readonly peers: readonly TailnetMachine[]
 }
 
@@ -143,7 +143,7 @@ async function askSocket(what: string, socketPath: string): Promise<string> {
 }
 
 function askApp(what: keyof typeof MAC_ARGUMENTS): Promise<string> {
-  // Without the variable, the program opens its window when it has no terminal.
+  // Without this variable, the app opens its window when it is run without a terminal.
   const env = { ...process.env, TAILSCALE_BE_CLI: '1' }
   const options = { env, timeout: LIMITS.machineProbeMsMax, maxBuffer: LIMITS.tailscaleAnswerCharsMax }
   return new Promise((resolve) => execFile(MAC_APP, MAC_ARGUMENTS[what], options, (_, out) => resolve(out)))

@@ -21,7 +21,7 @@ export class Audit {
     events.listen((event) => this.recordOtherMachine(event))
   }
 
-  /** By action, since the start of the node. */
+  /** Successful and failed changes per action, since the node started. */
   get counts(): ChangeCounts {
     return this.counted
   }
@@ -50,7 +50,7 @@ export class Audit {
     }
   }
 
-  /** Orders and files of other machines have events of their own, which name the machine. */
+  /** Derives audit entries from the events for admin orders and file copies that other machines sent. */
   private recordOtherMachine({ type, node, reason = '', detail }: NodeEvent): void {
     if (type === 'admin:order_accepted' && detail['by'] !== this.self) {
       const action = orderAction(reason, detail['on'] === true)

@@ -1,10 +1,8 @@
 /**
- * Sends requests of any node to the authority. It finds the leader, follows redirects, and repeats a request until its
- * deadline, also after a change of leader. All tries have the same (session, sequence), so that a repetition is not a
- * second command.
+ * Sends a node's requests to the authority. It finds the leader, follows redirects, and retries until the deadline, also across a change
+ * of leader. All attempts carry the same (session, sequence), so that a retry is not a second command.
  *
- * A lease counts from the time at which the *first* try was sent, because a later try may be answered from memory for a
- * command that the first one had already caused.
+ * A lease's TTL counts from when the *first* attempt was sent, because a retry may get the cached answer to that first attempt.
  */
 
 import { type Answer, type ClientCommand, type ClientRequest, unwrap } from '../../authority/index.ts'
@@ -40,7 +38,7 @@ const PAUSE_MS_MIN = 20
 const PAUSE_MS_MAX = 120
 const REDIRECTS_MAX = 2
 
-/** After these errors another try may succeed. Every other error is an answer. */
+/** Errors that are retried. Every other error is final. */
 const RETRIED: ReadonlySet<ErrorCode> = new Set([
   'authority.no_leader',
   'authority.not_leader',
@@ -60,11 +58,11 @@ interface AuthorityClientInit {
   readonly random: Random
   /** The leader as this node's own Raft core knows it. */
   readonly knownLeader: () => PeerId | undefined
-  /** As `AuthorityDriver.leaderUpdate`. */
+  /** See `AuthorityDriver.leaderUpdate`. */
   readonly leaderUpdate: (notLeader: PeerId | undefined, timeoutMs: number) => Promise<void>
-  /** `undefined`: this peer never leads. */
+  /** Answers requests locally while this node is the leader. `undefined` if it never leads. */
   readonly answerHere?: AnswerHere
-  /** Only peers that follow the log know who leads. Absent where all do. */
+  /** Whether the peer follows the Raft log, and so can name the leader. Defaults to true for all peers. */
   readonly mayKnowLeader?: (peer: PeerId) => boolean
   /** Throws when `leader` runs a version that cannot decode `command`. */
   readonly refuseForOldLeader?: (leader: PeerId, command: ClientCommand) => void
@@ -80,7 +78,7 @@ interface Session {
   /** The index of the session's `session.open` entry, once it is known. */
   readonly id: Promise<number>
   nextSequence: number
-  /** Filled in rising order, so the first number is the lowest. */
+  /** Sequence numbers of unanswered requests. They are added in ascending order, so the first is the lowest. */
   readonly inFlight: Set<number>
 }
 
@@ -89,7 +87,7 @@ export class AuthorityClient {
   private readonly forwarding: AuthorityForwarding
   private session: Session | undefined
   private hint: PeerId | undefined
-  /** The leader that this node knew at the last request. When it learns of another one, the hint is older than that. */
+  /** The known leader at the time of the last request. When the known leader changes, `hint` is stale and is cleared. */
   private lastKnown: PeerId | undefined
   private stopped = false
 
@@ -153,12 +151,12 @@ export class AuthorityClient {
     throw new CodedError('wire.malformed', { what: 'authority reply', reason: `its type is not ${type}` })
   }
 
-  /** As `AuthorityForwarding.committed`. */
+  /** See `AuthorityForwarding.committed`. */
   committed(): void {
     this.forwarding.committed()
   }
 
-  /** Ends all tries. */
+  /** Stops all retries. */
   stop(): void {
     this.stopped = true
   }
@@ -209,16 +207,13 @@ export class AuthorityClient {
         const redirected = error.code === 'authority.not_leader' && this.hint !== undefined
         if (leader === this.hint && !redirected) this.hint = undefined
         redirects = redirected ? redirects + 1 : 0
-        // Two nodes that each take the other one for the leader must not be asked in a tight loop.
+        // Avoid a tight loop between two nodes that redirect to each other.
         if (!redirected || redirects > REDIRECTS_MAX) await this.pause(leader)
       }
     }
   }
 
-  /**
-   * The leader that the last answer named, else the one that this node knows, else any peer that follows the log, because
-   * it redirects to the leader.
-   */
+  /** Picks the leader named by the last redirect, else the locally known leader, else any peer that follows the log and can redirect. */
   private whomToAsk(): PeerId | undefined {
     const { transport, random, mayKnowLeader = () => true } = this.init
     const usable = (peer: PeerId | undefined): peer is PeerId =>
@@ -234,7 +229,7 @@ export class AuthorityClient {
     return peers.length === 0 ? undefined : peers[random.integer(0, peers.length - 1)]
   }
 
-  /** Waits until another leader is known here, or for a while that differs between nodes. */
+  /** Waits for a random delay, or until a leader other than `failed` is known. */
   private pause(failed: PeerId | undefined): Promise<void> {
     const { random, scheduler, leaderUpdate } = this.init
     const pauseMs = random.integer(PAUSE_MS_MIN, PAUSE_MS_MAX)

@@ -40,14 +40,11 @@ interface PendingProposal {
   readonly reject: (error: CodedError) => void
 }
 
-/** How often leases are checked for their end: a small part of the shortest TTL. */
+/** How often leases are checked for expiry: a small fraction of the shortest TTL. */
 const EXPIRY_TICK_MS = 50
-/**
- * Between two writes of the state's records. After a restart the node applies again at most the entries of this time,
- * and one more.
- */
+/** Minimum time between two saves of the state. A restart replays at most the entries of one such interval, plus one. */
 const SAVE_PAUSE_MS = 250
-/** A caller whose leader has failed asks another known leader after this pause, and not in a tight loop. */
+/** Delay before a caller whose leader has failed retries with another known leader. It prevents a tight loop. */
 const KNOWN_LEADER_MS = 25
 
 interface LeaderWait {
@@ -66,7 +63,7 @@ interface AuthorityDriverInit {
   readonly logger: Logger
   readonly driftRatio: number
   readonly onEvent: (event: AuthorityEvent) => void
-  /** Called after a proposal, because the Raft driver then has something to do. */
+  /** Wakes the Raft driver after a proposal. */
   readonly kick: () => void
   readonly features: Pick<FeatureGate, 'toEnableFor' | 'refuseUnlessKnown' | 'isKnownToAll'>
   /** Called when only a newer version can apply the next entry. The node must leave consensus until it is updated. */
@@ -99,10 +96,7 @@ export class AuthorityDriver {
     return this.init.core.leader
   }
 
-  /**
-   * Resolves when another leader than `notLeader` is known, or after `timeoutMs`. A caller that asks during an
-   * election therefore hears of its end, and need not ask again and again.
-   */
+  /** Resolves when a leader other than `notLeader` is known, or after `timeoutMs`, so that callers need not poll during an election. */
   leaderUpdate(notLeader: PeerId | undefined, timeoutMs: number): Promise<void> {
     if (this.leaderWaits.size >= LIMITS.leaderWaitsMax) return Promise.resolve()
     const waitMs = this.isUpdate(notLeader) ? Math.min(timeoutMs, KNOWN_LEADER_MS) : timeoutMs
@@ -131,7 +125,7 @@ export class AuthorityDriver {
     const feature = this.init.features.toEnableFor(command)
     if (feature !== undefined)
       return this.enable(feature).then(() => this.propose(requester, request, command))
-    // A legacy client that waited for the promised end of a lease finds the key free.
+    // Expire due leases first, so that a legacy client that waited until a lease's stated expiry finds the key free.
     if (command.type === 'exec.grant' || command.type === 'exec.renew') this.expireDue()
     return this.append({
       requester,
@@ -141,7 +135,7 @@ export class AuthorityDriver {
     })
   }
 
-  /** Proposes a command in this leader's own name, once. @throws as `propose` */
+  /** Proposes a command with this leader as the requester, without retries. @throws the same errors as `propose`. */
   proposeOwn(command: ScheduleStep): Promise<Answer> {
     const { core, clock } = this.init
     return this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
@@ -150,14 +144,14 @@ export class AuthorityDriver {
   /** The first command that needs a feature enables it. Commands that arrive before this is applied enable it again, which has no effect. */
   private async enable(feature: string): Promise<void> {
     const { core, clock, features } = this.init
-    // An entry that this leader has not applied yet may have enabled it.
+    // A new leader must catch up first: an entry that it has not applied yet may already enable the feature.
     if (!this.governs) throw new CodedError('authority.dropped')
     features.refuseUnlessKnown(feature)
     const command = { type: 'feature.enable' as const, feature }
     await this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
   }
 
-  /** Enables a feature that changes what the mesh does by itself, as soon as every machine knows it. */
+  /** Enables a feature as soon as every machine supports it. For features that change the mesh's automatic behaviour. */
   enableIfKnown(feature: ProtocolFeature): void {
     const { machine, features, logger } = this.init
     if (!this.governs || machine.features().includes(feature) || !features.isKnownToAll(feature)) return
@@ -166,7 +160,7 @@ export class AuthorityDriver {
     )
   }
 
-  /** All replicas compare the end of an invite with the clock of the leader that proposes its use. */
+  /** Converts an invite's expiry to the leader's clock, because replicas compare it with the timestamp of the leader's proposals. */
   private inOwnTime(requester: PeerId, command: ClientCommand): ClientCommand {
     if (command.type !== 'invite.create') return command
     return { ...command, expiresUnixMs: this.init.timeHere(requester, command.expiresUnixMs) }
@@ -178,9 +172,8 @@ export class AuthorityDriver {
   }
 
   /**
-   * Applies committed entries. The requester is answered at once, because the entries are on enough disks and a restart
-   * can apply them again. So the records of the state may be written later, and many that change a moment later are
-   * written only once.
+   * Applies committed entries and answers their requesters at once, because the entries are durable on a quorum and a restart replays
+   * them. The state is saved later, so a record that changes several times in quick succession is written only once.
    */
   async apply(entries: readonly Entry[]): Promise<void> {
     const { machine } = this.init
@@ -234,7 +227,7 @@ export class AuthorityDriver {
     }
   }
 
-  /** Role or commit index may have changed. */
+  /** Called when the Raft role or the commit index may have changed. */
   observe(): void {
     const { role, term, appliedInTerm } = this.init.core.status
     const governs = role === 'leader' && appliedInTerm
@@ -270,12 +263,12 @@ export class AuthorityDriver {
     this.cancelTick = undefined
   }
 
-  /** The current state, for a follower whose missing entries were cut from the log. */
+  /** The current state, for a follower whose missing entries have been removed by log compaction. */
   snapshot(): { readonly index: LogIndex; readonly data: Uint8Array } {
     return { index: this.init.machine.appliedIndex, data: this.init.machine.snapshot() }
   }
 
-  /** @throws CodedError when the state here could not become that of the snapshot. */
+  /** @throws CodedError if the snapshot cannot be installed on this node. */
   check(data: Uint8Array): void {
     this.init.machine.check(decodeSnapshot(data))
   }
@@ -284,7 +277,7 @@ export class AuthorityDriver {
   install(index: LogIndex, data: Uint8Array): void {
     for (const event of this.init.machine.install(decodeSnapshot(data), index)) this.init.onEvent(event)
     this.appliedWaits.reached(index)
-    // Every earlier proposal of this node is older than the snapshot of a later leader.
+    // The snapshot comes from a later leader, so this node's pending proposals are all obsolete.
     this.dropPending()
   }
 
@@ -296,10 +289,7 @@ export class AuthorityDriver {
     for (const { end } of this.leaderWaits) end()
   }
 
-  /**
-   * Proposes one entry at a time. The next one follows as soon as it was applied, so that many expired leases do not
-   * wait for ticks.
-   */
+  /** Proposes the expiry of due leases, one batch at a time. The next batch follows at once, without waiting for a tick. */
   private expireDue(): void {
     const { clock, core, logger } = this.init
     const batch = this.expiry.due(clock.now())

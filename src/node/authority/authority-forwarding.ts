@@ -1,19 +1,18 @@
 /**
- * Sends requests to the leader in batches. The requests that this node makes within one turn of the event loop travel
- * in one rpc, and their proposals share one write and one commit at the leader. A batch leaves when everything that
- * arrived together with its first request was handled. With few requests, none has to wait.
+ * Sends requests to the leader in batches. Requests made within one event-loop iteration travel in one RPC, and their proposals share one
+ * write and one commit at the leader. A batch is sent once all input that arrived with its first request has been handled. Under light
+ * load, no request waits.
  *
- * With at least `CROWD` unanswered requests, a batch waits until it is as large as the requests under way, or until
- * some of these are answered. So the requests form two halves that take turns: one is committed while the other
- * gathers. Each batch costs three machines a message, a write and a wake-up, however large it is, so fewer batches are
- * faster when the processor is the bottleneck. (A fixed pause would be too short for a busy machine, or too long for an
- * idle one.)
+ * With at least `CROWD` requests in flight, a batch waits until it is as large as their number, or until some of them are answered. So
+ * the requests form two alternating halves: one is committed while the other accumulates. Each batch costs three machines a message, a
+ * write and a wake-up regardless of its size, so fewer batches are faster when the CPU is the bottleneck. (A fixed delay would be too
+ * short for a busy machine, or too long for an idle one.)
  *
- * At the leader itself the next half starts as soon as one is committed (`committed`), before its answers are sent,
- * because making the answers takes this machine about as long as the other half takes the other machines. A batch never
- * has more than half of all requests; otherwise one half would grow until it is all of them.
+ * On the leader itself, the next half is sent as soon as the previous one is committed (`committed`), because building its answers takes
+ * the leader about as long as the next half takes the followers. A batch never holds more than half of all requests; otherwise one half
+ * would grow to absorb the other.
  *
- * A leader answers its own requests without a message, after the same checks as for those of other nodes.
+ * A leader answers its own requests without a message, after the same checks as for other nodes.
  */
 
 import { type ClientRequest, encodeClientRequest } from '../../authority/index.ts'
@@ -22,14 +21,14 @@ import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { type AuthorityReply, PROPOSE } from './authority-protocol.ts'
 
-/** With fewer requests under way, waiting for a larger batch costs more than it saves. */
+/** With fewer requests in flight than this, waiting for a larger batch costs more than it saves. */
 const CROWD = 16
-/** After this time the requests under way are late, and others should not wait for them. */
+/** The longest that a batch is held back. After this time the requests in flight are overdue and not worth waiting for. */
 const COMPANY_MS_MAX = 8
 
 const NOTHING = new Uint8Array()
 
-/** Answers a request that this node makes of itself. Never rejects. */
+/** Answers this node's own request locally, without an RPC. Never rejects. */
 export type AnswerHere = (request: ClientRequest) => Promise<AuthorityReply>
 
 interface Waiting {
@@ -47,12 +46,12 @@ export class AuthorityForwarding {
   private readonly self: PeerId
   private readonly answerHere: AnswerHere | undefined
   private readonly waiting = new Map<PeerId, Waiting[]>()
-  /** Requests under way, to any leader. */
+  /** The number of requests in flight, to any leader. */
   private unanswered = 0
   private isLooking = false
   private cancelPause: StopTimer | undefined
 
-  /** @param answerHere `undefined`: this peer never leads. */
+  /** @param answerHere `undefined` if this node never leads. */
   constructor(rpc: Rpc, scheduler: Scheduler, self: PeerId, answerHere?: AnswerHere) {
     this.rpc = rpc
     this.scheduler = scheduler
@@ -71,7 +70,7 @@ export class AuthorityForwarding {
     })
   }
 
-  /** Requests that this node sent to itself were committed. The waiting ones leave before the answers are made. */
+  /** Called when the leader's own requests have been committed. Sends the next batch before their answers are built. */
   committed(): void {
     if (this.waiting.has(this.self)) this.flush()
   }
@@ -80,7 +79,7 @@ export class AuthorityForwarding {
     return leader === this.self && this.answerHere !== undefined
   }
 
-  /** Checks again after everything that has already arrived was handled. */
+  /** Schedules `poll` to run after all input that has already arrived has been handled. */
   private pollSoon(): void {
     if (this.isLooking) return
     this.isLooking = true
@@ -114,10 +113,7 @@ export class AuthorityForwarding {
     if (this.waiting.size > 0) this.cancelPause = this.scheduler.after(COMPANY_MS_MAX, () => this.flush())
   }
 
-  /**
-   * How many of the waiting requests leave now. With many requests it is never more than half of them, so that one part
-   * can gather while the other is under way.
-   */
+  /** How many waiting requests to send. Under load, at most half of all open ones, so that one half queues while the other is in flight. */
   private half(waiting: number): number {
     const crowd = waiting + this.unanswered
     return crowd < 2 * CROWD ? waiting : Math.ceil(crowd / 2)

@@ -32,7 +32,7 @@ const view = z.object({
   leader: peer,
   voters: z.array(peer),
   learners: z.array(peer),
-  /** The autopilot's advice about the voters, for people. */
+  /** The autopilot's human-readable advice about the voters. */
   advice: z.string().max(LIMITS.errorTextBytesMax).optional(),
   term: z.number(),
   commitIndex: z.number(),
@@ -43,7 +43,7 @@ export type AuthorityViewBody = z.output<typeof view>
 const reply = z.discriminatedUnion('type', [
   z.object({ type: z.literal('answer'), answer: answerSchema }),
   z.object({ type: z.literal('view'), view }),
-  /** Covers everything that was acknowledged before the request. */
+  /** `index` covers every write that was acknowledged before the request. */
   z.object({ type: z.literal('read'), index: z.int().nonnegative() }),
   /** The committed entry at `index` has removed the requester from the configuration. */
   z.object({ type: z.literal('forgotten'), index: z.int().positive(), term: z.int().positive() }),
@@ -66,5 +66,5 @@ export const PROPOSE = peerRequest('authority.request', {
 export const VIEW = peerRequest('authority.view', { roles: ALL, input: EMPTY, output: reply })
 /** Answered with an index. A node that has applied it can answer linearizable reads from its own state. */
 export const READ_INDEX = peerRequest('authority.read', { roles: ADMIN, input: EMPTY, output: reply })
-/** From a node that has lost its log. The answer says that the node was removed. */
+/** Sent by a node that has lost its log. The reply confirms that the node was removed from the Raft configuration. */
 export const REJOIN = peerRequest('authority.rejoin', { roles: ALL, input: EMPTY, output: reply })

@@ -27,29 +27,29 @@ interface AuthorityServiceInit {
   readonly autopilot: AutopilotDriver
   readonly core: RaftCore
   readonly logger: Logger
-  /** As `RaftDriver.readBarrier`. */
+  /** See `RaftDriver.readBarrier`. */
   readonly readBarrier: () => Promise<void>
-  /** Tells `peer` the commit index now, and not with the next tick. */
+  /** Sends `peer` the commit index immediately instead of at the next tick. */
   readonly tellCommit: (peer: PeerId) => void
   readonly rights: Guard
-  /** Whether the peer may know all leases. Others hear only of those that they asked for or hold. */
+  /** Admins may list all leases. Other peers see only the leases that they requested or hold. */
   readonly isAdmin: (peer: PeerId) => boolean
   /** Called when the configuration no longer contains `peer`, which has lost its log and begins again. */
   readonly onForgotten: (peer: PeerId) => void
   /** Throws when an admin order forbids the request of `from`. */
   readonly refuseBarred: (from: PeerId, command: ClientCommand) => void
-  /** As `OpenKeys.check`. */
+  /** See `TakeoverKeyGuard.check`. */
   readonly checkKey: (from: PeerId, command: ClientCommand) => Promise<void> | undefined
-  /** Throws when the version of `from` is too old for what the log uses. */
+  /** Throws when `from` runs a version that is too old for the features enabled in the log. */
   readonly refuseOutdated: (from: PeerId) => void
 }
 
-/** Longer than an election on a LAN, and shorter than one try of a requester. */
+/** How long a request waits for a leader to be elected: longer than a LAN election, shorter than the client's timeout per attempt. */
 const LEADER_TIMEOUT_MS = 500
 
 /**
- * Answers the authority's rpc methods at this node. A node that does not lead names the leader.
- * @returns a function that answers requests of this node's own parts; it never rejects.
+ * Serves the authority's RPC methods. A node that is not the leader replies with a redirect.
+ * @returns a function that answers this node's own requests; it never rejects.
  */
 export function serveAuthority(
   init: AuthorityServiceInit,
@@ -74,7 +74,7 @@ export function serveAuthority(
     const isOpen = init.checkKey(from, command)
     if (isOpen !== undefined) await isOpen
     const answer = await driver.propose(from, request, command)
-    // The requester of these commands reads the outcome from its own state.
+    // The requester reads the outcome of these commands from its own replica, so it needs the commit index at once.
     if (command.type === 'legacy.join' || command.type === 'legacy.beat') init.tellCommit(from)
     return { type: 'answer', answer }
   }
@@ -93,7 +93,7 @@ export function serveAuthority(
     Promise.all(batch.map((bytes) => answer(from, () => decodeClientRequest(bytes)))),
   )
 
-  /** The answer covers everything that was acknowledged before the request. */
+  /** A linearizable read: the reply reflects every write that was acknowledged before the request. */
   const read = async (found: () => AuthorityReply): Promise<AuthorityReply> => {
     if (!driver.governs) return redirect()
     await init.readBarrier()

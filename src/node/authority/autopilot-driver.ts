@@ -1,7 +1,7 @@
 /**
- * The leader's control of the voters. `authority/autopilot.ts` decides. This driver gives it the leader's knowledge of
- * each peer, and carries out one change of the configuration or one transfer of leadership at a time. It also handles
- * two kinds of leaving: a machine that has lost its log, and a leader that stops.
+ * Manages the set of voters on the leader. `authority/autopilot.ts` decides; this driver supplies the state of each peer, and executes
+ * one configuration change or leadership transfer at a time. It also removes a machine that has lost its log, and transfers leadership
+ * when the leader stops.
  */
 import {
   type AuthorityStateMachine,
@@ -34,15 +34,15 @@ interface AutopilotDriverInit extends Pick<LeaderPlaceInit, 'rpc' | 'member'> {
   readonly isConnected: (peer: PeerId) => boolean
   readonly wishOf: (peer: PeerId) => VoterWish
   readonly kindOf: (peer: PeerId) => MachineKind
-  /** An admin order keeps new work from this node, or its clock is too wrong for schedules or leases, so it should not lead if another one can. */
+  /** Whether the peer should avoid leading: an admin order blocks new work on it, or its clock is too far off for schedules or leases. */
   readonly isBarred: (peer: PeerId) => boolean
-  /** Only admins that are not expelled have a place in the configuration. */
+  /** Whether the peer may be in the Raft configuration: only admins that have not been expelled. */
   readonly mayFollow: (peer: PeerId) => boolean
   /** Other duties of the leader, which run several times a second. */
   readonly duties: () => void
-  /** Called when the core was asked for something, because the Raft driver then has something to do. */
+  /** Wakes the Raft driver after a call into the core. */
   readonly kick: () => void
-  /** As `RaftDriver.readBarrier`. */
+  /** See `RaftDriver.readBarrier`. */
   readonly readBarrier: () => Promise<void>
 }
 
@@ -51,7 +51,7 @@ interface AutopilotDriverInit extends Pick<LeaderPlaceInit, 'rpc' | 'member'> {
  * vote.
  */
 export const AUTOPILOT_TICK_MS = 500
-/** Between two attempts to transfer leadership because of an admin order. */
+/** Minimum time between two attempts to transfer leadership because of an admin order. */
 const STEP_DOWN_EVERY_MS = 5000
 
 export class AutopilotDriver {
@@ -77,7 +77,7 @@ export class AutopilotDriver {
     return waits ? `${plan.truth}; waiting for ${plan.waitingFor}` : plan.truth
   }
 
-  /** Called several times a second while this node is the authority. */
+  /** Called several times a second while this node is the leader. */
   tick(): void {
     this.init.duties()
     this.observePeers()
@@ -88,15 +88,15 @@ export class AutopilotDriver {
     if (this.plan.type === 'none') this.moveNearer()
   }
 
-  /** Role, leader or progress may have changed. */
+  /** Called when the Raft role, the leader or the replication progress may have changed. */
   observe(): void {
     for (const wake of this.waiting.splice(0)) wake()
   }
 
   /**
-   * For a peer that has lost its log and its votes: removes it from the configuration, so that nothing depends on what
-   * it has lost. When it votes again, it already has the entry at the returned index, and a candidate without that
-   * entry cannot win. So forgotten votes do no harm (ADR 0009).
+   * Removes a peer that has lost its log and votes from the configuration, so that nothing depends on the lost data. Before the peer
+   * votes again, it holds the entry at the returned index, and a candidate without that entry cannot win. So its lost votes do no harm
+   * (ADR 0009).
    * @returns a committed entry that proves the removal, and the term.
    * @throws CodedError `authority.not_leader`
    */
@@ -116,10 +116,10 @@ export class AutopilotDriver {
     }
   }
 
-  /** A leader that stops transfers leadership to the voter with the newest log, so that no election timeout passes. */
+  /** On shutdown, transfers leadership to the voter with the newest log, so that the mesh need not wait for an election timeout. */
   async handOver(): Promise<void> {
     if (!this.transfer(this.heirs(), 'this node stops')) return
-    // The core gives a transfer up after an election timeout, so this also ends when it fails.
+    // The core abandons a transfer after an election timeout, so this loop also ends if the transfer fails.
     while (this.init.core.status.transferTo !== undefined) await this.change()
   }
 

@@ -1,7 +1,6 @@
 /**
- * Nodes remember the state of each other's disks (ADR 0027). This file connects the
- * questions to peers (`introductions.ts`), the memory of peers (`peer-generations.ts`) and the return after a loss
- * (`rejoining.ts`).
+ * Nodes remember the state of each other's disks (ADR 0027). This file wires up the check with each peer (`introductions.ts`), the state
+ * stored about peers (`peer-generations.ts`) and rejoining after data loss (`rejoining.ts`).
  */
 import type { Clock, Logger } from '../../base/index.ts'
 import { CodedError, type NodeId, type PeerId, type Random } from '../../base/index.ts'
@@ -58,11 +57,11 @@ export class DiskHistory {
   private readonly introductions: Introductions
   private readonly rejoining: Rejoining
   private readonly parts: DiskHistoryParts
-  /** The last recorded state of other nodes that wait to be taken back. */
+  /** Other nodes that are waiting to rejoin, with the reason that each last reported. */
   private readonly told = new Map<PeerId, RejoinReason>()
   /** This node runs on a copy of another node's folder, and has to stop. */
   private isCopy = false
-  /** A copy of this node's folder, which had to stop. */
+  /** Another process that ran on a copy of this node's data folder and had to stop. */
   private copy: Double | undefined
   private copyToldUntil = 0
 
@@ -101,27 +100,27 @@ export class DiskHistory {
     })
   }
 
-  /** As `RaftDriverInit.untilMet`. */
+  /** See `RaftDriverInit.untilMet`. */
   untilMet(peer: PeerId): Promise<void> | undefined {
     return this.introductions.untilMet(peer)
   }
 
-  /** As `RaftDriverInit.hasForgotten`. */
+  /** See `RaftDriverInit.hasForgotten`. */
   hasForgotten(leader: PeerId): void {
     this.rejoining.forgot(leader)
   }
 
-  /** The reason why this node has no vote until the others have taken it back. */
+  /** Why this node must rejoin the authority before it may vote, if it must. */
   get reason(): RejoinReason | undefined {
     return this.rejoining.reason
   }
 
-  /** For this node's record. The copy stops as soon as one peer has met both processes, so the others may never see it. */
+  /** The address of this node's duplicate, for the node record. The duplicate stops once one peer detects it, so others may never see it. */
   get copyAddress(): readonly string[] | undefined {
     return this.init.clock.now() < this.copyToldUntil ? this.copy?.addresses.slice(0, 1) : undefined
   }
 
-  /** `peer` says that its own disk has lost something. The owner of this node should hear of it, too. */
+  /** Records an event for the user when `peer` reports data loss on its disk, and another when it has rejoined. */
   heardRecord(peer: PeerId, { rejoining }: NodeRecord): void {
     const { events } = this.parts
     const before = this.told.get(peer)
@@ -140,7 +139,7 @@ export class DiskHistory {
     this.rejoining.stop()
   }
 
-  /** Nodes that wait to be taken back, and have no vote until then. */
+  /** Nodes that are waiting to rejoin the authority, and cannot vote until then. */
   barred(): readonly PeerId[] {
     return this.members()
       .filter(({ rejoins }) => rejoins !== undefined)
@@ -174,7 +173,7 @@ export class DiskHistory {
     )
   }
 
-  /** Peers that this node has met twice, and those of `members` whose record tells of a copy. */
+  /** Peers that run as two processes: those that this node detected, and those of `members` whose record reports a copy. */
   private doubledPeers(members: readonly MemberView[]): readonly DoubledPeer[] {
     const met = this.lives.doubled()
     const told = members.flatMap(({ peer, self, status, record }): DoubledPeer[] =>

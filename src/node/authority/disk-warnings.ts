@@ -1,7 +1,4 @@
-/**
- * Warnings for the owner about the disks of the mesh: one that is older than it should be, one that was lost, one that
- * exists twice. Each says what to do.
- */
+/** User-facing warnings about a node whose data directory is outdated, lost or duplicated. Each warning says what to do. */
 import type { NodeId, PeerId } from '../../base/index.ts'
 import type { MemberView } from '../../membership/index.ts'
 import type { RejoinReason } from '../../store/index.ts'
@@ -10,11 +7,11 @@ import type { DoubledPeer } from './peer-generations.ts'
 
 export interface DiskOfMember {
   readonly peer: PeerId
-  /** Why the node waits to be taken back; absent when it does not. */
+  /** Why the node is waiting to rejoin the authority; `undefined` if it is not waiting. */
   readonly rejoins: RejoinReason | undefined
 }
 
-/** The same for `populi status`, which joins the two sentences, and for `populi doctor`. */
+/** Shown by `populi doctor`, and by `populi status`, which joins `message` and `hint`. */
 export interface DiskWarning {
   readonly code: 'node.rejoining' | 'node.old_copy' | 'node.doubled'
   readonly message: string
@@ -36,7 +33,7 @@ const SENTENCES: Readonly<Record<RejoinReason, string>> = {
   lost: 'has lost its log',
 }
 
-/** The node's own record says that it waits to be taken back, and so has no vote. */
+/** Why the member is waiting to rejoin the authority, according to its own record. It cannot vote meanwhile. */
 export function rejoinReasonOf(member: MemberView | undefined): RejoinReason | undefined {
   const isThere = member?.status === 'alive' || member?.status === 'suspect'
   const reason = isThere ? member?.record?.rejoining : undefined

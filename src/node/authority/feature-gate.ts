@@ -57,7 +57,7 @@ export class FeatureGate {
     return { knows: [...this.features.known], uses: this.inUse() }
   }
 
-  /** @param facts `undefined` when the connection has closed. */
+  /** Records the version that `peer` reported. @param facts `undefined` when the connection has closed. */
   heard(peer: PeerId, facts: VersionFacts | undefined): void {
     if (facts === undefined) this.reported.delete(peer)
     else this.reported.set(peer, { ...facts, known: new Set(facts.knows) })
@@ -68,10 +68,10 @@ export class FeatureGate {
     return this.knownBy(peer).has(feature)
   }
 
-  /** Whether `peer` is known to be too old for `feature`. A new machine may not have told yet what it knows. */
+  /** Whether `peer` is known to be too old for `feature`. False for a new machine that has not reported its features yet. */
   lacks(peer: PeerId, feature: string): boolean {
     const record = this.recordOf(peer)
-    // Only the record has the features of task options.
+    // Task-option features are listed only in the node record.
     if (feature.startsWith(optionFeature('')))
       return record !== undefined && !record.features?.includes(feature)
     return record !== undefined && !this.knows(peer, feature)
@@ -83,18 +83,17 @@ export class FeatureGate {
     return feature === undefined || this.inUse().includes(feature) ? undefined : feature
   }
 
-  /** Whether every machine of the mesh knows the feature. */
   isKnownToAll(feature: string): boolean {
     return this.lacking(feature).length === 0
   }
 
-  /** @throws CodedError `authority.feature_off` when a machine of the mesh does not know it. */
+  /** @throws CodedError `authority.feature_off` if any machine in the mesh does not support the feature. */
   refuseUnlessKnown(feature: string): void {
     const lacking = this.lacking(feature)
     if (lacking.length > 0) throw this.featureOff(feature, lacking)
   }
 
-  /** Like `refuseUnlessKnown`, but a machine that has not told its version is no blocker. */
+  /** Like `refuseUnlessKnown`, but ignores machines that have not reported their version. */
   refuseIfLacked(feature: string, among: readonly PeerId[] = this.machines(), shownAs = feature): void {
     const lacking = among.filter((peer) => this.lacks(peer, feature))
     if (lacking.length > 0) throw this.featureOff(shownAs, lacking)
@@ -113,7 +112,7 @@ export class FeatureGate {
     return this.inUse().filter((feature) => !this.knows(peer, feature))
   }
 
-  /** Whether `peer` can apply a snapshot of the state here, and what follows it. */
+  /** Whether `peer` can apply a snapshot of this node's state, and the entries after it. */
   canReadState(peer: PeerId): boolean {
     return this.missingAt(peer).length === 0
   }
@@ -162,7 +161,7 @@ export class FeatureGate {
     return this.mesh.authority.machine.features()
   }
 
-  /** Features of this node's version that the one of `peer` does not know. */
+  /** Features that this node supports and `peer` does not. */
   private unknownTo(peer: PeerId): readonly string[] {
     const known = this.knownBy(peer)
     return known === this.features.known
@@ -175,7 +174,7 @@ export class FeatureGate {
     return this.reported.get(peer)?.known ?? new Set(this.recordOf(peer)?.features)
   }
 
-  /** All machines that follow the log or may come back to it, which are all but the retired ones. */
+  /** All machines that follow the log or may do so again: every machine except the retired ones. */
   private machines(): readonly PeerId[] {
     const { core, authority } = this.mesh
     const { configuration } = core.status
@@ -193,7 +192,7 @@ export class FeatureGate {
     return new CodedError('authority.feature_off', { feature, nodes })
   }
 
-  /** `attic (populi 0.1.0, off)` */
+  /** Formats a peer for an error message, such as `attic (populi 0.1.0, off)`. */
   private describe(peer: PeerId): string {
     const { record, status } = this.mesh.membership.member(peer) ?? {}
     const version = record === undefined ? 'version unknown' : `populi ${record.version}`

@@ -17,7 +17,7 @@ const introductionSchema = z.object({
   process: processName,
   /** How long the process has existed, including the time for which its machine slept. */
   upMs: z.number().nonnegative(),
-  /** The addresses on which it listens. */
+  /** The addresses on which the process listens. */
   addresses,
 })
 export type Introduction = Readonly<z.output<typeof introductionSchema>>
@@ -30,7 +30,7 @@ const pledgeSchema = z.object({
 
 /** The facts that a process reports about its version. */
 const versionFactsSchema = z.object({
-  /** Features that it knows. */
+  /** Features that the process supports. */
   knows: z.array(z.string()).readonly(),
   /** Features that the log uses, as far as the process has applied it. */
   uses: z.array(z.string()).readonly(),
@@ -38,13 +38,13 @@ const versionFactsSchema = z.object({
 export type VersionFacts = Readonly<z.output<typeof versionFactsSchema>>
 
 const recollectionSchema = z.object({
-  /** The process to which this is the answer. */
+  /** The process that this reply is meant for. */
   process: processName,
-  /** The highest state that was heard from other processes with the same identity. */
+  /** The highest Raft term and log position that other processes with the same identity have reported. */
   pledge: pledgeSchema,
-  /** The index at which the speaker's log names other voters than the node that it answers; 0 when it never does. */
+  /** The index of the responder's committed configuration, if it names voters other than the requester; otherwise 0. */
   othersVoteAt: z.int().nonnegative().transform(logIndex),
-  /** An older process with the same identity was there a moment ago and has not said goodbye, so it may still run. */
+  /** An older process with the same identity was connected a moment ago and did not close its connection, so it may still be running. */
   isSucceeding: z.boolean(),
   version: versionFactsSchema,
   /** Another process with the same identity is running, too. */
@@ -52,16 +52,16 @@ const recollectionSchema = z.object({
 })
 export type Recollection = Readonly<z.output<typeof recollectionSchema>>
 
-/** A node that does not know this request remembers nothing. */
+/** Asks a peer what it remembers of this node. A peer that does not support the request is treated as remembering nothing. */
 export const INTRODUCE = peerRequest('raft.introduce', {
   roles: ALL,
   input: introductionSchema,
   output: recollectionSchema,
 })
-/** Asks for the process at the other end of the connection. */
+/** Asks for the name of the process at the other end of the connection. */
 export const PROCESS_NAME = peerRequest('raft.name', { roles: ALL, input: EMPTY, output: processName })
 
-/** The part that is stored on disk: for each peer its processes and the highest state of each, the newest last. */
+/** The on-disk format: for each peer, its processes (newest last) with the highest Raft state that each reported. */
 const keptSchema = z.array(
   z.object({ peer: z.string(), lives: z.array(z.object({ process: z.string(), pledge: pledgeSchema })) }),
 )

@@ -22,18 +22,15 @@ import {
   type VersionFacts,
 } from './introduction-messages.ts'
 
-/** Many round trips, and less than an election takes. */
+/** Timeout for a peer's reply: many round trips, but shorter than an election. */
 const ANSWER_MS = 1000
-/**
- * Another process with this identity was there a moment ago. This is the pause between two questions whether it still
- * is.
- */
+/** How often to ask a peer whether an older process with this node's identity is still running. */
 const SUCCESSION_POLL_MS = 1000
-/** The other process takes this node's connections away, so the next answer may be late. */
+/** How long to wait after such a process was reported. It displaces this node's connections, so the next reply may be late. */
 const SUCCESSION_MS = 4000
-/** Machines at home are connected within a second. */
+/** How long to wait for the first peers at startup. Machines on a LAN connect within a second. */
 const FIRST_MEETING_MS = 2000
-/** Enough for the peer's waiting time (`peer-generations.ts`) and some answers that went to the other process. */
+/** Enough attempts to outlast the peer's `SUCCESSION_MS` (`peer-generations.ts`), plus a few replies that reach the other process. */
 const TRIES = 8
 
 const VERSION_0_1: VersionFacts = { knows: [], uses: [] }
@@ -46,20 +43,20 @@ interface IntroductionsInit {
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly logger: Logger
-  /** The number of this run of the node: higher than in every earlier one, as far as its disk knows. */
+  /** The generation of this run of the node: higher than that of any earlier run recorded on its disk. */
   readonly life: number
   readonly savedLog: SavedLog
   readonly core: Pick<RaftCore, 'status'>
   /** The addresses on which this node listens. */
   readonly addresses: () => readonly string[]
-  /** `peer` knows more of this node than its disk does. @param othersVote although the disk knows no other voter. */
+  /** Called when `peer` remembers Raft state that this node's disk lacks. @param othersVote there are other voters, although the disk lists none. */
   readonly onForgotten: (peer: PeerId, pledge: Pledge, othersVote: boolean) => void
   readonly onDouble: (peer: PeerId, double: Double) => void
   /** Called with what `peer` reports about its version, and with `undefined` when the connection has closed. */
   readonly onVersion: (peer: PeerId, facts: VersionFacts | undefined) => void
 }
 
-/** One connection, until its peer has answered. */
+/** A pending introduction on one connection. It ends when the peer has answered. */
 interface Meeting {
   readonly over: Promise<void>
 }
@@ -70,10 +67,10 @@ export class Introductions {
   private readonly startedAt: number
   private readonly meetings = new Map<PeerId, Meeting>()
   private disk: DiskOutline
-  /** At some moment, all connected peers had answered. */
+  /** True from the first moment at which all connected peers have answered. */
   private hasMetAll = false
   private readonly metAll = Promise.withResolvers<void>()
-  /** An older process with this identity was there a moment ago, and may still run. */
+  /** Until this time, an older process with this node's identity may still be running. */
   private succeedsUntil = 0
 
   constructor(init: IntroductionsInit) {
@@ -89,14 +86,14 @@ export class Introductions {
     })
   }
 
-  /** `undefined`: Raft can be used with `peer`. Otherwise resolves when it is worth asking again. */
+  /** Returns `undefined` if Raft may be used with `peer`. Otherwise returns a promise, after which the caller should check again. */
   untilMet(peer: PeerId): Promise<void> | undefined {
     if (this.hasMetAll) return this.meetings.get(peer)?.over
     const all = [...this.meetings.values()].map(({ over }) => over)
     return all.length === 0 ? undefined : Promise.all(all).then(() => undefined)
   }
 
-  /** Resolves when a peer has answered, or when there is none. */
+  /** Resolves once the peers that connect at startup have answered, or after a timeout if none connects. */
   async firstMeetings(): Promise<void> {
     await Promise.race([this.metAll.promise, sleep(this.init.scheduler, FIRST_MEETING_MS)])
     for (;;) {
@@ -107,7 +104,7 @@ export class Introductions {
     }
   }
 
-  /** The other nodes have taken this node back, and its disk is as it is now. */
+  /** Called after this node has rejoined. Peers' replies are compared with `savedLog` from then on. */
   beganAnew(savedLog: SavedLog): void {
     this.disk = new DiskOutline(savedLog)
   }
@@ -131,7 +128,7 @@ export class Introductions {
   }
 
   private async ask(peer: PeerId, isPresent: () => boolean): Promise<void> {
-    // The constructor adds the meeting to the map only after this.
+    // Yield, so that `meet` can add the meeting to the map first.
     await Promise.resolve()
     for (let tries = 0; tries < TRIES && isPresent(); tries++) {
       const answer = await this.answerOf(peer)
@@ -147,13 +144,13 @@ export class Introductions {
 
   private compare(peer: PeerId, { pledge, othersVoteAt }: Recollection): void {
     const { self, configuration, configurationIndex } = this.init.core.status
-    // While a machine is the only voter, no other one can get a vote without an entry on its own disk.
+    // A sole voter must itself store the entry that adds another voter, so a newer configuration at a peer proves data loss.
     const hasForgottenVoters = isSoleVoter(configuration, self) && othersVoteAt > configurationIndex
     if (hasForgottenVoters || !this.disk.keeps(pledge))
       this.init.onForgotten(peer, pledge, hasForgottenVoters)
   }
 
-  /** `undefined`: there is no answer to wait for. */
+  /** Returns `undefined` if the request fails or times out. */
   private async answerOf(peer: PeerId): Promise<Recollection | undefined> {
     const { rpc, clock, addresses, logger } = this.init
     const upMs = clock.now() - this.startedAt

@@ -1,6 +1,6 @@
 /**
- * Finds out whether another voter should lead because most voters are nearer to it (`authority/leader-place.ts`). A
- * leader knows its own round trips. It asks the others for theirs, and only while it is itself far from a majority.
+ * Finds out whether another voter should lead because it has lower latency to most voters (`authority/leader-place.ts`). The leader knows
+ * its own round-trip times, and asks the other voters for theirs only while it is far from a majority.
  */
 
 import { z } from 'zod'
@@ -13,7 +13,7 @@ import { ADMIN } from '../roles/role-table.ts'
 
 const TIMEOUT_MS = 2000
 const ASK_EVERY_MS = 5000
-/** Number of successive polls that must find a nearer voter, so that a briefly slow path moves no leader. */
+/** Consecutive polls that must find a nearer voter, so that a brief latency spike does not move the leadership. */
 const POLLS = 3
 
 const ROUND_TRIPS = peerRequest('authority.round_trips', {
@@ -43,14 +43,11 @@ export class LeaderPlace {
     init.rpc.handle(ROUND_TRIPS, () => ({ roundTripsMs: this.roundTripsMs() }))
   }
 
-  /**
-   * The voter that should lead instead of this node, among those that may. Called often while this node leads; each
-   * result is returned once.
-   */
+  /** Returns an eligible voter that should lead instead of this node, if any. Called often on the leader; each result is returned once. */
   poll(mayLead: (peer: PeerId) => boolean): PeerId | undefined {
     const now = this.init.clock.now()
     if (now - this.askedAt >= ASK_EVERY_MS) {
-      // This node has not led in between.
+      // A gap between polls means that this node was not the leader in between, so restart the count.
       if (now - this.askedAt >= 2 * ASK_EVERY_MS) this.found = 0
       this.askedAt = now
       void this.ask(mayLead)
@@ -72,7 +69,7 @@ export class LeaderPlace {
     this.nearer = nearer
   }
 
-  /** Empty for a voter that does not answer, or whose version does not know the question. */
+  /** Returns an empty list if the voter does not answer or its version does not support the request. */
   private async askOne(peer: PeerId): Promise<readonly (readonly [PeerId, readonly number[]])[]> {
     try {
       return [[peer, (await this.init.rpc.request(peer, ROUND_TRIPS, undefined, TIMEOUT_MS)).roundTripsMs]]
@@ -82,8 +79,8 @@ export class LeaderPlace {
   }
 
   /**
-   * The round trips from this node to the other voters that answer it. The shortest recent one counts: a machine that has
-   * just started answers late, and a mean would remember that for a minute.
+   * Round-trip times to the other alive voters. Uses the recent minimum, because a machine that has just started answers slowly, which
+   * would skew a mean for a minute.
    */
   private roundTripsMs(): readonly number[] {
     return this.init.voters().flatMap((peer) => {

@@ -1,5 +1,5 @@
 /**
- * Which keys the leader may grant during the wait after a takeover (`authority/takeover-wait.ts`): those of new tasks. For any
+ * During the wait after a takeover (`authority/takeover-wait.ts`), the leader may grant leases only for the keys of new tasks. For any
  * other key, the old leader may have granted a lease that this log lacks.
  */
 
@@ -10,7 +10,7 @@ import { IS_KEY_NEW } from './takeover-messages.ts'
 
 const ANSWER_MS = 1000
 
-/** As the state machine refuses a key that is taken. */
+/** Builds the same error that the state machine returns for a key that is already leased. */
 function refusalBy({ scopeKey, holder, leaseId, ttlMs, client, revocation }: Lease): CodedError {
   const details = { scopeKey, holder: client?.nodeId ?? holder, leaseId }
   return revocation === undefined
@@ -35,8 +35,8 @@ export class OpenKeys {
   }
 
   /**
-   * Resolves when the leader may propose the command. `undefined`: now.
-   * @throws CodedError `lease.held` by the wait
+   * Resolves when the leader may propose the command, or returns `undefined` if it may do so at once.
+   * @throws CodedError `lease.held` if the takeover wait blocks the key.
    */
   check(from: PeerId, command: ClientCommand): Promise<void> | undefined {
     const { machine } = this.mesh.authority
@@ -47,9 +47,9 @@ export class OpenKeys {
     if (wait === undefined || this.known.has(scopeKey)) return undefined
     const current = machine.leaseOf(scopeKey)
     if (current !== undefined) {
-      // A legacy client gets its own lease again.
+      // A legacy client may reacquire its own lease.
       if (command.type === 'exec.grant' && current.client?.nodeId === command.claimer) return undefined
-      // A proposal could follow the release of this lease. But the old leader may have had that release, too, and granted the key again.
+      // Refuse here, because a proposal could be applied after this lease's release. The old leader may also have seen that release and granted the key again.
       throw refusalBy(current)
     }
     return this.ask(from, scopeKey).then((isNew) => {
@@ -58,7 +58,7 @@ export class OpenKeys {
     })
   }
 
-  /** A requester of version 0.1 does not know the question. */
+  /** Asks the requester whether the key is new. Version 0.1 does not support this request, which counts as no. */
   private async ask(from: PeerId, key: ScopeKey): Promise<boolean> {
     try {
       return await this.mesh.rpc.request(from, IS_KEY_NEW, key, ANSWER_MS)

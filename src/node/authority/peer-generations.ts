@@ -1,13 +1,12 @@
 /**
- * This node's memory of the processes of its peers; `introductions.ts` asks for it.
+ * What this node remembers about the processes of its peers; `introductions.ts` queries it.
  *
- * Each process of a node has a name of its own, and sends it on each connection before it uses Raft. What its messages
- * then say of its disk is kept under that name (`raft/pledges.ts`), in memory at once and on disk a moment later. The
- * next process with the same identity is told the highest state that its predecessors have reported.
+ * Each process of a node has a unique name, and sends it on each connection before it uses Raft. The disk state that its messages reveal
+ * is stored under that name (`raft/pledges.ts`), in memory at once and on disk a moment later. The next process with the same identity
+ * receives the highest state that its predecessors reported.
  *
- * A process that returns after another one with its identity has connected proves that one machine exists twice:
- * somebody has copied the folder of a node and started both. A delayed message is no such proof, so the process must
- * send its name once more over the present connection.
+ * If a process reconnects after another one with its identity has connected, the node is running twice: somebody copied its data folder
+ * and started both. A delayed message is no proof of that, so the process must confirm its name over the current connection.
  */
 
 import {
@@ -37,30 +36,27 @@ import {
 } from './introduction-messages.ts'
 
 const META_KEY = 'peer-lives'
-/** After a power cut this node may have lost what it heard from its peers in this time. */
+/** Delay before saving. A power cut may lose what peers reported during this time. */
 const SAVE_PAUSE_MS = 1000
 const NAME_MS = 1000
 /** A process that was replaced by another one with its identity connects again within this time, if it still runs. */
 const SUCCESSION_MS = 3000
-/** Two processes that started within this time count as started together. Then their names decide. */
+/** Two processes that started within this time of each other count as simultaneous, and their names break the tie. */
 const TOGETHER_MS = 1000
-/** A machine that exists twice is reported until this long after the last proof. */
+/** How long a duplicated node is still reported after it was last detected. */
 export const DOUBLE_SHOWN_MS = 600_000
 
 interface PeerGeneration {
   readonly process: ProcessName
-  /** By the clock of this node; unknown for processes that only an earlier run of this node has met. */
+  /** On this node's clock. `undefined` for a process that was loaded from disk and not seen in this run. */
   readonly startedAt: number | undefined
   readonly addresses: readonly string[]
   readonly pledge: Pledge
-  /**
-   * When it was certainly there for the last time; absent when it closed its connection itself, as a process does that
-   * ends.
-   */
+  /** When the process was last known to be running. `undefined` if it closed the connection itself, as an exiting process does. */
   readonly seenAt: number | undefined
 }
 
-/** A machine that exists twice. */
+/** A node whose identity is used by two running processes. */
 export interface DoubledPeer {
   readonly peer: PeerId
   /** The addresses of the process that continues, and of the one that has to stop. */
@@ -90,7 +86,7 @@ interface PeerGenerationsInit {
 
 export class PeerGenerations {
   private readonly init: PeerGenerationsInit
-  /** The newest last. */
+  /** The known processes of each peer, newest last. */
   private readonly lives = new Map<PeerId, readonly PeerGeneration[]>()
   private readonly proofs = new Map<PeerId, Proof>()
   private savedVersion = 0
@@ -107,13 +103,13 @@ export class PeerGenerations {
       )
     transport.onPeer((event) => {
       if (event.type === 'connected') return
-      // This node itself closes a connection when a new one replaces it.
+      // If this node closed the connection, for example because a new one replaced it, the peer's process may still be running.
       this.newestWas(event.peer, event.byPeer ? undefined : clock.now())
     })
     rpc.handle(INTRODUCE, (introduction, from) => this.meet(from, introduction))
   }
 
-  /** Machines that exist twice. */
+  /** Peers that were recently found to run as two processes. */
   doubled(): readonly DoubledPeer[] {
     const since = this.init.clock.now() - DOUBLE_SHOWN_MS
     return [...this.proofs]
@@ -121,7 +117,7 @@ export class PeerGenerations {
       .map(([peer, { first, second }]) => ({ peer, addresses: [first.addresses, second.addresses] }))
   }
 
-  /** `peer` begins again, so nothing depends any more on what it has said. */
+  /** Discards the Raft state that `peer` reported. The peer is rejoining, so nothing depends on that state any more. */
   forget(peer: PeerId): void {
     this.init.core.pledges.forget(peer)
     const lives = this.lives.get(peer) ?? []
@@ -132,7 +128,7 @@ export class PeerGenerations {
     this.save()
   }
 
-  /** Something may have been heard. It is on disk a moment later. */
+  /** Schedules a save if peers have reported new Raft state. */
   heard(): void {
     if (this.init.core.pledges.version === this.savedVersion || this.isSaving) return
     this.isSaving = true
@@ -142,7 +138,7 @@ export class PeerGenerations {
     })
   }
 
-  /** Resolves when everything that was heard is on disk. */
+  /** Resolves when all state that peers have reported is on disk. */
   async saved(): Promise<void> {
     if (this.init.core.pledges.version !== this.savedVersion) await this.write()
   }
@@ -170,7 +166,7 @@ export class PeerGenerations {
     if (newest !== undefined) this.lives.set(peer, [...lives.slice(0, -1), { ...newest, seenAt }])
   }
 
-  /** Includes what was heard last, which belongs to the newest process. */
+  /** The known processes of `peer`. The Raft core's latest pledge is merged into the newest one. */
   private generationsOf(peer: PeerId): readonly PeerGeneration[] {
     const known = this.lives.get(peer) ?? []
     const heard = this.init.core.pledges.of(peer)
@@ -196,7 +192,7 @@ export class PeerGenerations {
     this.lives.set(peer, [...others, life].slice(-LIMITS.peerGenerationsMax))
     // Messages of the peer belong to this process from now on.
     core.pledges.forget(peer)
-    // A process that only an earlier run of this node has met may have ended long ago.
+    // Ignore a previous process that is known only from disk: it may have ended long ago.
     const isBack = own !== undefined && before !== own && before?.startedAt !== undefined
     if (isBack && (await this.isThere(peer, process))) this.prove(peer, life, before)
     return {
@@ -249,9 +245,9 @@ export class PeerGenerations {
   }
 }
 
-/** The process that was there first continues, because the copy was made from it. */
+/** Whether `one` started before `other`. The earlier process keeps running, because it is taken to be the original. */
 function isBefore(one: PeerGeneration, other: PeerGeneration): boolean {
-  // A process that an earlier run of this node has met is older than one that is new to this run.
+  // A process that is known only from disk is older than any process first seen in this run.
   const startedAt = (life: PeerGeneration): number => life.startedAt ?? Number.NEGATIVE_INFINITY
   const aheadMs = startedAt(other) - startedAt(one)
   return Math.abs(aheadMs) > TOGETHER_MS ? aheadMs > 0 : one.process < other.process

@@ -45,32 +45,29 @@ interface RaftDriverInit {
   /** The present factor for `RaftCore.setSlowness`. */
   readonly slowness: () => number
   /**
-   * `undefined`: `peer` has told this node what it remembers of it, and Raft can be used with it (`introductions.ts`).
-   * Otherwise resolves when it is worth asking again.
+   * Returns `undefined` once the introduction to `peer` is complete and Raft may be used with it (`introductions.ts`). Otherwise returns
+   * a promise, after which the caller should check again.
    */
   readonly untilMet: (peer: PeerId) => Promise<void> | undefined
-  /** The leader has proof that this node once had more on its disk than it has now. */
+  /** Called when a message from the leader proves that this node's disk has lost entries. */
   readonly hasForgotten: (leader: PeerId) => void
-  /** A peer whose version cannot apply entries, or a snapshot, gets none, and stays behind until it is updated. */
+  /** Entries and snapshots are withheld from a peer whose version cannot apply them. It stays behind until it is updated. */
   readonly features: Pick<FeatureGate, 'canRead' | 'canReadState'>
   /** Resolves when the write is durable. A snapshot in it replaces the log and the state's records in the same step. */
   readonly writeLog: (write: ReadyWrite) => Promise<void>
-  /** Entries were committed and will be applied in a moment. Proposals made during this call leave before that. */
+  /** Called just before committed entries are applied. Proposals made during this call are sent first. */
   readonly committed: () => void
-  /** Applies committed entries, in order. The next ones follow when it is done. */
+  /** Applies committed entries in order. The next batch is passed only after the promise resolves. */
   readonly apply: (entries: readonly Entry[]) => Promise<void>
   /** The current state of the state machine, and the index of the last entry in it. */
   readonly makeSnapshot: () => { readonly index: LogIndex; readonly data: Uint8Array }
-  /**
-   * @throws CodedError when the state machine could not install the snapshot, so that it is refused before anything is
-   * written.
-   */
+  /** Validates a snapshot before anything is written. @throws CodedError if the state machine cannot install it. */
   readonly checkSnapshot: (snapshot: Snapshot) => void
   /** Replaces the state with that of the snapshot, which is on disk. No entry is being applied. */
   readonly installSnapshot: (snapshot: Snapshot) => void
-  /** The store may cut the log there, once it has stored everything that the entries before have changed. */
+  /** Lets the store compact the log up to `base`, once it has saved the effects of all earlier entries. */
   readonly compact: (base: LogBase) => Promise<void>
-  /** Role, leader or progress may have changed. */
+  /** Called when the Raft role, the leader or the replication progress may have changed. */
   readonly observe: () => void
   /** Called when consensus cannot continue in this process. */
   readonly fatal: (error: CodedError) => void
@@ -88,15 +85,15 @@ export class RaftDriver {
   private readonly sender: SnapshotSender
   private readonly receiver = new SnapshotReceiver()
   private readonly reads = new Map<ReadId, PendingRead>()
-  /** Writes, applies and compactions. */
+  /** Writes, applies and compactions in progress. */
   private readonly underWay = new Set<Promise<void>>()
   private readonly ticks: RaftTicks
   private isKicked = false
-  /** This node takes no part before `start`, after `stop`, and between `pause` and the next `start`. */
+  /** True while this node is out of consensus: before `start`, after `stop`, and between `pause` and the next `start`. */
   private stopped = true
-  /** After a failure this node never takes part again. */
+  /** Set by `stop` or a failure. The driver cannot be restarted afterwards. */
   private isOver = false
-  /** Committed entries, to be applied at the end of this turn. */
+  /** Committed entries, to be applied at the end of this event-loop iteration. */
   private committed: readonly Entry[] = []
 
   constructor(init: RaftDriverInit) {
@@ -129,14 +126,14 @@ export class RaftDriver {
     this.kick()
   }
 
-  /** Resolves when everything under way is on disk. */
+  /** Resolves when all pending writes are on disk. */
   async stop(): Promise<void> {
     this.isOver = true
     this.end()
     await Promise.allSettled(this.underWay)
   }
 
-  /** This node has lost something, and takes no part from now on until `start`. Resolves like `stop`. */
+  /** Leaves consensus until the next `start`, because this node's disk has lost data. Resolves like `stop`. */
   async pause(): Promise<void> {
     this.end()
     this.committed = []
@@ -145,9 +142,7 @@ export class RaftDriver {
     await Promise.allSettled(this.underWay)
   }
 
-  /**
-   * Something was proposed or received. It is carried out together with everything else of this turn of the event loop.
-   */
+  /** Schedules processing of the core's output after a proposal or message. Calls within one event-loop iteration are batched. */
   kick(): void {
     if (this.stopped || this.isKicked) return
     this.isKicked = true
@@ -198,7 +193,7 @@ export class RaftDriver {
     if (compaction !== undefined) this.run(this.init.compact(compaction))
     if (roleChange !== undefined && roleChange.role !== 'leader') this.sender.forgetAll()
     for (const { id, index } of reads) present(this.reads.get(id), 'a confirmed read').index = index
-    // A leader whose term has changed was not the leader in between.
+    // This includes a leader re-elected in a new term, because it was not the leader in between.
     if (roleChange !== undefined) this.failReads()
     this.settleReads()
     this.provideSnapshots(snapshotsWanted)
@@ -221,8 +216,7 @@ export class RaftDriver {
   private async apply(): Promise<void> {
     const entries = this.committed
     this.committed = []
-    // Messages and writes of this turn start first: they take the time of others, and applying takes the time of this
-    // process.
+    // Start messages and writes first, so that peers and the disk work in parallel while this process applies entries.
     await Promise.resolve()
     if (this.stopped) return
     await this.init.apply(entries)
@@ -253,7 +247,7 @@ export class RaftDriver {
     this.reads.clear()
   }
 
-  /** Reads that are not confirmed yet never will be. */
+  /** Rejects the unconfirmed reads, which can no longer be confirmed. */
   private failReads(): void {
     for (const [id, { index, reject }] of this.reads) {
       if (index !== undefined) continue
@@ -291,7 +285,7 @@ export class RaftDriver {
     if (met !== undefined) return met.then(() => this.receive(from, bytes))
     this.ticks.catchUp()
     for (const message of decodeMessages(bytes)) this.step(from, message)
-    // Most answers to heartbeats change nothing, but the tick that the core waits for may be nearer now.
+    // Most heartbeat replies produce no `Ready`, but the core's next deadline may have moved closer.
     if (this.core.hasReady()) this.kick()
     else this.ticks.wait()
   }
@@ -347,7 +341,7 @@ export class RaftDriver {
   private send(messages: readonly RaftMessage[]): void {
     const perPeer = new Map<PeerId, RaftMessage[]>()
     for (const message of messages) {
-      // A peer that has not met this process yet would take its messages for those of the previous one.
+      // Before the introduction, the peer would attribute these messages to this node's previous process.
       if (this.init.untilMet(message.to) !== undefined) continue
       if (message.type === 'install-snapshot') {
         this.sendSnapshot(message)
@@ -373,7 +367,7 @@ export class RaftDriver {
   private provideSnapshots(peers: readonly PeerId[]): void {
     let snapshot: ReturnType<RaftDriverInit['makeSnapshot']> | undefined
     for (const peer of peers) {
-      // An update closes the connection, after which the snapshot is asked for again.
+      // Updating the peer closes its connection, after which the core requests the snapshot again.
       if (!this.init.features.canReadState(peer)) continue
       if (!this.sender.hasCapacity) {
         // Sent again when the peer answers the next heartbeat.

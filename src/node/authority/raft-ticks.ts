@@ -1,20 +1,17 @@
 /**
- * Raft's time, in ticks of `tickMs`. A node that hears its leader needs almost none of them. So instead of waking up
- * for each tick, it sleeps until the next one that matters, and counts the passed ones when it wakes up or steps a
- * message.
+ * Drives Raft's clock, in ticks of `tickMs`. A follower that receives heartbeats needs almost none of them. So instead of waking for each
+ * tick, it sleeps until the next one that matters, and counts the elapsed ticks when it wakes or steps a message.
  *
- * *A process that stood still has heard no message, but that is not the fault of its peers.* The delay of a timer does
- * not count: the messages of a living leader are waiting by then, and must be read before the leader can be taken for
- * dead. A delay is noticed only when the timer fires. So no timer is longer than half of the time until the tick that
- * finds a peer silent (and at least two ticks), and at most that much of a delay counts. For the same reason that tick
- * comes only with a timer, never with a message. A leader's heartbeat judges no peer, so a leader sleeps until it is
- * due.
+ * *A stalled process must not blame its peers for the silence.* Time by which a timer fires late is not counted: a live leader's messages
+ * are queued by then, and must be read before it can be presumed dead. A stall is noticed only when the timer fires. So a timer lasts at
+ * most half the time until a peer times out (and at least two ticks), which bounds how much of a stall is counted. For the same reason
+ * only a timer, never a message, delivers the tick at which a peer times out. Sending a heartbeat times out no peer, so a leader sleeps
+ * until the heartbeat is due.
  *
- * A timer that turns out to be too early is set again when it fires, which is rarer than messages are.
+ * A timer that turns out to be too early is reset when it fires, which happens less often than messages arrive.
  *
- * Rejected: a timer per tick (40 wake-ups a second, each 100 µs on a cold core, which is more than everything else that
- * an idle node does); an interval that grows and shrinks without counting (a node that has just heard its leader would
- * count time from before).
+ * Rejected: a timer per tick (40 wake-ups a second, each 100 µs on a cold core, more than everything else that an idle node does); an
+ * adaptive interval without counting (a node that has just received a heartbeat would count time from before it).
  */
 import type { RaftCore } from '../../raft/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
@@ -24,13 +21,13 @@ interface RaftTicksInit {
   readonly scheduler: Scheduler
   readonly tickMs: number
   readonly slowness: () => number
-  /** Called when ticks have passed with a timer, because the core may have something to do. */
+  /** Called after the timer has advanced the core's ticks, because the core may then have work to do. */
   readonly onTicks: () => void
 }
 
 export class RaftTicks {
   private readonly init: RaftTicksInit
-  /** The core has counted the time up to here. */
+  /** The time up to which ticks have been passed to the core. */
   private countedTo = 0
   /** When the timer is due. */
   private wakeAt = 0
@@ -50,12 +47,12 @@ export class RaftTicks {
     this.cancel = undefined
   }
 
-  /** Call this before a message is stepped, so that the core knows how long it has waited for it. */
+  /** Passes elapsed ticks to the core. Call this before stepping a message, so that the core knows when the message arrived. */
   catchUp(): void {
     this.count(this.init.core.ticksUntilDue - 1)
   }
 
-  /** Call this after everything that may change the tick that the core waits for. */
+  /** Arms the timer. Call this after anything that may change the core's next deadline. */
   wait(): void {
     const { core, scheduler, tickMs } = this.init
     const ticks = Math.min(core.ticksUntilDue, Math.max(2, core.ticksUntilVerdict >> 1))

@@ -1,6 +1,6 @@
 /**
- * The return of a node whose disk has lost something (ADR 0009, ADR 0027). It takes part in nothing, asks the others to
- * remove it from their configuration, and begins again as a learner.
+ * Rejoins the authority after this node's disk has lost data (ADR 0009, ADR 0027). The node leaves consensus, asks to be removed from the
+ * Raft configuration, and starts again as a learner.
  */
 import { type CodedError, type Logger, type PeerId, type Term, term, toCodedError } from '../../base/index.ts'
 import { baseOf, isSoleVoter, type Pledge, type RaftCore } from '../../raft/index.ts'
@@ -12,7 +12,7 @@ import type { AuthorityDriver } from './authority-driver.ts'
 import type { Introductions } from './introductions.ts'
 import type { RaftDriver } from './raft-driver.ts'
 
-/** One round of asking to be taken back. It is repeated until a leader has answered. */
+/** Deadline of one rejoin attempt. Attempts are repeated until a leader answers. */
 const REJOIN_DEADLINE_MS = 10_000
 
 type Vouched = Awaited<ReturnType<AuthorityClient['rejoin']>>
@@ -33,13 +33,13 @@ interface RejoiningInit {
 export class Rejoining {
   private readonly init: RejoiningInit
   private isStarted = false
-  /** The proof of a peer that came before the start. */
+  /** The arguments of a `forgot` call that came before `start`, which replays it. */
   private proof: Parameters<Rejoining['forgot']> | undefined
   private isUnderWay = false
   private isStopped = false
-  /** The highest term in which a peer has heard this node. */
+  /** The highest term in which any peer has received a message from this node. */
   private heardIn: Term = term(0)
-  /** This node is the only voter, so the state on its disk counts, however old it is. */
+  /** This node's disk is outdated, but it is the only voter, so its state remains authoritative. */
   isOldAndAlone = false
 
   constructor(init: RejoiningInit) {
@@ -70,10 +70,7 @@ export class Rejoining {
     this.isStopped = true
   }
 
-  /**
-   * A machine that is the only voter leads as soon as it starts. If its disk is from a time before others voted, a peer
-   * can tell, so the machine first waits for peers to connect.
-   */
+  /** A sole voter becomes leader as soon as it starts. So it first waits for peers, which can detect that its disk predates other voters. */
   private startWhenMet(): void {
     const { core, raft, registry, introductions } = this.init
     const { self, configuration } = core.status
@@ -84,9 +81,9 @@ export class Rejoining {
   }
 
   /**
-   * `peer` has proof that this node once had more on its disk.
-   * @param pledge the highest state that the peer heard, if it says so. @param othersVote whatever the disk says about
-   * the voters.
+   * Handles proof from `peer` that this node's disk has lost data.
+   * @param pledge the highest state that the peer received from this node, if reported.
+   * @param othersVote there are other voters, even if the disk lists none.
    */
   forgot(peer: PeerId, pledge?: Pledge, othersVote = false): void {
     const { stores, raft, core, logger, events } = this.init
@@ -149,7 +146,7 @@ export class Rejoining {
     raft.start()
   }
 
-  /** `undefined` when this node stops before that. */
+  /** Returns `undefined` if this node stops before a leader answers. */
   private async askUntilTakenBack(): Promise<Vouched | undefined> {
     const { client, logger } = this.init
     while (!this.isStopped) {

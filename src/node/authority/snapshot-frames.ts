@@ -1,4 +1,4 @@
-/** The messages of two nodes while one sends a snapshot: CBOR lists, checked by zod. */
+/** The frames of a snapshot transfer between two nodes: CBOR lists, validated by zod. */
 import { z } from 'zod'
 import { bytesSchema, decode, encode, LIMITS, type PeerId } from '../../base/index.ts'
 
@@ -76,7 +76,7 @@ export class SnapshotReceiver {
     return Buffer.concat(assembly.parts)
   }
 
-  /** The connection has closed, so the rest will not come. */
+  /** Discards a partial snapshot from a peer whose connection has closed. */
   forget(from: PeerId): void {
     if (this.assembly?.from === from) this.assembly = undefined
   }

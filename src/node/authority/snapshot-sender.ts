@@ -22,11 +22,11 @@ interface Transfer {
   /** Empty when everything was handed to the transport. */
   message: Uint8Array
   offset: number
-  /** Stops the timer that continues the transfer or gives it up. */
+  /** Cancels the transfer's retry or timeout timer. */
   cancel: StopTimer | undefined
 }
 
-/** A full queue holds tenths of a second of traffic, so looking more often would only cost time. */
+/** Retry interval while the send queue is full. The queue holds tenths of a second of traffic, so polling faster would only waste time. */
 const RETRY_MS = 20
 
 export class SnapshotSender {
@@ -38,7 +38,7 @@ export class SnapshotSender {
     this.init = init
   }
 
-  /** Whether another snapshot may be made. Each one under way is held in memory. */
+  /** Whether another transfer may start. Transfers are limited because each holds its snapshot in memory. */
   get hasCapacity(): boolean {
     let active = 0
     for (const { message } of this.transfers.values()) if (message.byteLength > 0) active++
@@ -61,13 +61,13 @@ export class SnapshotSender {
     this.init.failed(peer)
   }
 
-  /** The connection has closed, and the Raft core knows that. */
+  /** Drops the transfer without calling `failed`, for example after a disconnect, which the Raft core already knows about. */
   forget(peer: PeerId): void {
     this.transfers.get(peer)?.cancel?.()
     this.transfers.delete(peer)
   }
 
-  /** This node no longer leads. */
+  /** Drops all transfers. Called when this node stops being the leader. */
   forgetAll(): void {
     for (const peer of [...this.transfers.keys()]) this.forget(peer)
   }

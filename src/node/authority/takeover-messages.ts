@@ -17,9 +17,9 @@ const copyStateSchema = z.object({
   isUsable: z.boolean(),
   lastTerm: z.int().nonnegative().transform(term),
   lastIndex: z.int().nonnegative().transform(logIndex),
-  /** The voters without the expelled machines can never be a majority again. */
+  /** True if the voters that remain after the expulsion can never form a majority. */
   isStopped: z.boolean(),
-  /** The voters that its log names. */
+  /** The voters according to the node's log. */
   voters: peers,
   /** How long ago the node last had a connection to an expelled voter. */
   contactAgoMs: z.number().nonnegative(),
@@ -29,9 +29,9 @@ const copyStateSchema = z.object({
 export type CopyState = Readonly<z.output<typeof copyStateSchema>>
 
 const orderSchema = z.object({
-  /** How long leases may still run that the new leader does not know. */
+  /** How long leases unknown to the new leader may remain valid. */
   waitMs: z.number().nonnegative().max(LIMITS.leaseTtlMsMax),
-  /** Machines that nobody could ask, and that may still obey the old voters. */
+  /** Machines that could not be reached, and may still follow the old voters. */
   silent: peers,
 })
 export type Order = Readonly<z.output<typeof orderSchema>>
@@ -43,13 +43,13 @@ export const INSPECT_COPY = peerRequest('takeover.look', {
   input: questionSchema,
   output: copyStateSchema,
 })
-/** Answered when the node leads. */
+/** Tells a node to take over. It replies once it is the leader. */
 export const BEGIN_TAKEOVER = peerRequest('takeover.begin', {
   roles: ADMIN,
   input: orderSchema,
   output: EMPTY,
 })
-/** From the leader to a submitter: whether no node can have a lease for the key, as far as the submitter knows. */
+/** The leader asks a submitter whether a key is new, which means that no node can hold a lease for it. */
 export const IS_KEY_NEW = peerRequest('takeover.is_new', {
   roles: ADMIN,
   input: keySchema,

@@ -1,6 +1,6 @@
 /**
- * A mesh whose voters can never be a majority again goes on with a new log (ADR 0050). The node where machines were expelled
- * asks all others how new their copy of the state is, and the newest copy takes over (`raft/takeover.ts`).
+ * Recovers a mesh that has permanently lost its voter majority, by starting a new log (ADR 0050). The node on which the machines were
+ * expelled asks all others how recent their replica is, and the node with the newest one takes over (`raft/takeover.ts`).
  */
 
 import {
@@ -26,7 +26,7 @@ import { OpenKeys } from './open-keys.ts'
 import { BEGIN_TAKEOVER, type CopyState, INSPECT_COPY, type Order } from './takeover-messages.ts'
 
 const ANSWER_MS = 1000
-/** The new leader writes its whole state to disk first. */
+/** Timeout for becoming the leader. It is long because the node first writes its whole state to disk. */
 const LEAD_MS = 15_000
 const POLL_MS = 20
 const NO_COPY = {
@@ -41,7 +41,7 @@ const NO_COPY = {
 export interface TakeoverPlan extends Order {
   /** The node with the newest copy. `undefined`: no node that follows the log could be asked. */
   readonly by: PeerId | undefined
-  /** The voters in that copy. */
+  /** The voters according to the newest copy. */
   readonly voters: readonly PeerId[]
 }
 
@@ -73,7 +73,7 @@ export class Takeovers {
   private readonly partedAt = new Map<PeerId, number>()
   private readonly startedAt: number
 
-  /** @param kick the core was asked for something, because the Raft driver then has something to do. */
+  /** @param kick wakes the Raft driver after a call into the core. */
   constructor(init: TakeoversInit, mesh: Mesh, events: Pick<EventSources, 'tookOver'>, kick: () => void) {
     this.init = init
     this.mesh = mesh
@@ -118,12 +118,12 @@ export class Takeovers {
     try {
       await this.mesh.rpc.request(by, BEGIN_TAKEOVER, { waitMs, silent }, LEAD_MS)
     } catch (thrown) {
-      // Perhaps the command was typed on two machines.
+      // Ignore the error if a takeover is no longer needed: the command may have been run on two machines.
       if ((await this.plan([])) !== undefined) throw thrown
     }
   }
 
-  /** Nobody has to be asked if the leader can be reached and stays, and this node knows enough voters that stay. */
+  /** True if the leader is reachable and both it and a voter majority remain after the expulsion. No peer needs to be asked then. */
   private hasLeader(without: readonly PeerId[]): boolean {
     const { leader, status } = this.mesh.core
     const isOut = this.isOutWith(without)
@@ -140,12 +140,12 @@ export class Takeovers {
       .map(({ peer }) => peer)
   }
 
-  /** `undefined`: the node did not answer. */
+  /** Returns `undefined` if the node does not answer. */
   private async poll(peer: PeerId, without: readonly PeerId[]): Promise<CopyState | undefined> {
     try {
       return await this.mesh.rpc.request(peer, INSPECT_COPY, { without }, ANSWER_MS)
     } catch (thrown) {
-      // A node of version 0.1 does not know the question, and may have talked to the old leader a moment ago.
+      // Version 0.1 does not support this request. Assume that such a node was in contact with the old leader a moment ago.
       const isOld = toCodedError(thrown).code === 'wire.unknown_type'
       return isOld ? { ...NO_COPY, ttlMs: this.init.config.leaseTtlMs } : undefined
     }
@@ -176,7 +176,7 @@ export class Takeovers {
     return (peer) => without.includes(peer) || orders.isOut(peer)
   }
 
-  /** Legacy clients may have leases from the old leader without any node between them. */
+  /** Time since the last connection to one of `voters`. 0 if there are legacy clients, which may get leases directly from the old leader. */
   private contactAgoMs(voters: readonly PeerId[]): number {
     const { transport, clock } = this.init
     const hasClients = !this.mesh.authority.machine.legacy.nodes.values().next().done
@@ -186,8 +186,8 @@ export class Takeovers {
   }
 
   /**
-   * A lease that the new leader does not know was renewed at the latest when its holder last had contact with the old leader.
-   * The holder's clock may run slower than this one by the drift ratio, which the expiry of the wait takes into account.
+   * How long leases unknown to the new leader may remain valid. Such a lease was renewed no later than its holder's last contact with the
+   * old leader. The holder's clock may run slower by the drift ratio, which the expiry of the wait allows for.
    */
   private waitMs(copies: readonly CopyState[]): number {
     const ttlMs = Math.max(...copies.map((copy) => copy.ttlMs))
@@ -199,12 +199,12 @@ export class Takeovers {
   private async begin(order: Order): Promise<void> {
     const { core, authority } = this.mesh
     const { isUsable, isStopped: isNeeded } = this.copyState([])
-    // Somebody was faster, or this node does not believe in the expulsions.
+    // Another takeover finished first, or this node has not accepted the expulsions.
     if (!isNeeded || !isUsable) throw new CodedError('authority.no_takeover')
     const { voters } = core.status.configuration
     await this.until(() => !core.status.isInstalling)
     const index = this.startLog(order)
-    // This node may have led the old log until now.
+    // Check the term too, because this node may already have been the leader of the old log.
     await this.until(() => authority.governs && core.role === 'leader' && core.status.term > index)
     this.events.tookOver(core.status.self, { ...order, voters })
   }
@@ -214,7 +214,7 @@ export class Takeovers {
     const now = this.init.clock.wall()
     const { self, configuration } = core.status
     const copy = authority.machine.copy()
-    // The old leader may have committed these entries, and answered for them.
+    // Apply these entries too: the old leader may have committed and acknowledged them.
     for (const entry of core.entriesAfter(copy.appliedIndex)) {
       if (copy.outdatedBy !== undefined) break
       if (entry.kind === 'command') copy.apply(entry.index, entry.term, entry.data)
@@ -242,7 +242,7 @@ export class Takeovers {
   }
 }
 
-/** Whether one half of the configuration has lost its majority for ever. */
+/** Whether the current or the outgoing voters have permanently lost their majority. */
 function isStopped({ voters, votersOutgoing }: Configuration, isOut: (peer: PeerId) => boolean): boolean {
   const hasLost = (half: readonly PeerId[]): boolean =>
     half.length > 0 && 2 * half.filter((peer) => !isOut(peer)).length <= half.length

@@ -1,13 +1,13 @@
 import type { MachineKind, VoterPolicy } from '../../authority/index.ts'
 import { type AdminState, blockerOf, knowsFeature, type NodeRecord } from '../../membership/index.ts'
 
-/** The part in the authority that a node's record asks for. */
+/** A node's voting preference, as stated in its record. */
 export interface VoterWish {
   readonly policy: VoterPolicy
   readonly isWitness: boolean
 }
 
-/** The wish that the autopilot sees: the node's own one, unless the node was retired. */
+/** The voting preference that the autopilot uses: the node's own, except that a retired node never votes. */
 export function voterWish(own: VoterWish, { isRetired }: AdminState): VoterWish {
   return isRetired ? { policy: 'never', isWitness: false } : own
 }
@@ -20,10 +20,10 @@ export function wishOfRecord(record: NodeRecord | undefined): VoterWish {
 }
 
 /**
- * Only a machine that will stay counts as a desktop, because a mesh that loses its only voter needs `populi expel` to go on.
- * A witness is none either: it was added to be the third voter.
- * @param record `undefined` for a machine that has been away since this node started, or for long.
- * @param isTemporary its membership has an end.
+ * Classifies a machine for voter selection. Only a permanent machine counts as a desktop, because a mesh that loses its only voter needs
+ * `populi expel` to recover. A witness does not count: it was added to be the third voter.
+ * @param record `undefined` for a machine that has been offline since this node started, or for a long time.
+ * @param isTemporary whether its membership expires.
  */
 export function kindOf(
   record: NodeRecord | undefined,

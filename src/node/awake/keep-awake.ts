@@ -15,7 +15,7 @@ interface KeepAwakeInit {
   readonly runsTasks: () => boolean
   /** Whether tasks that were submitted here are unfinished. */
   readonly hasOpenTasks: () => boolean
-  /** Whether one of them has yet to start. This may check all of them. */
+  /** Whether a task that was submitted here has yet to start. This may scan all tasks. */
   readonly hasWaitingTasks: () => boolean
   readonly beforeSleep: () => Promise<void>
   /** Is called at each poll while there is work and polkit refuses the lock. */
@@ -27,7 +27,7 @@ export class KeepAwake {
   private readonly work = new Demand()
   private readonly openTasks = new Demand()
   private readonly held = new Map<LockKind, () => void>()
-  /** For locks that have failed before. */
+  /** When to retry each kind of lock that has failed. */
   private readonly retryAt = new Map<LockKind, number>()
   private requests = 0
   private wasDenied = false
@@ -51,7 +51,7 @@ export class KeepAwake {
     if (this.isActive(now)) this.stopPolling ??= scheduler.every(LIMITS.sleepLockPollMsMax, () => this.poll())
   }
 
-  /** Whether polkit was the reason when the lock last failed. */
+  /** Whether the last failure of the logind lock was a polkit denial. */
   get hasBeenDenied(): boolean {
     return this.wasDenied
   }
@@ -111,7 +111,7 @@ export class KeepAwake {
 
   private lost(kind: LockKind, reason: string, isMissing: boolean): void {
     const { scheduler, logger } = this.init
-    // Most machines have no GNOME session, and nothing depends on the delay.
+    // Log only the logind lock's first failure as info: most machines have no GNOME session, and the delay lock is optional.
     const level = kind === 'logind' && !this.retryAt.has(kind) ? 'info' : 'debug'
     logger[level](
       { lock: kind, reason },
@@ -126,7 +126,7 @@ export class KeepAwake {
     )
   }
 
-  /** The next poll takes the lock again. Logind refuses it until the machine has resumed. */
+  /** Runs `beforeSleep`, then releases the delay lock. The next poll asks for it again; logind refuses until the machine has resumed. */
   private prepareForSleep(): void {
     const { scheduler, logger, beforeSleep } = this.init
     if (this.stopWaiting !== undefined) return
@@ -147,7 +147,7 @@ export class KeepAwake {
   }
 }
 
-/** Turns signs of work into one period with a lock, so that many short tasks share it. Pure. */
+/** Merges bursts of activity into one period, so that many short tasks share one sleep lock. Pure. */
 class Demand {
   private firstAt = Number.NEGATIVE_INFINITY
   private lastAt = Number.NEGATIVE_INFINITY

@@ -1,6 +1,6 @@
 /**
- * Takes sleep locks through the programs of the system (ADR 0072). Each program holds its lock until its standard input
- * closes. The kernel closes that when the node dies, so no lock outlives the node.
+ * Takes sleep inhibitor locks by running system programs (ADR 0072). Each program holds its lock until its stdin closes, which also
+ * happens when the node dies. So no lock outlives the node.
  */
 
 import { execFile, spawn } from 'node:child_process'
@@ -37,10 +37,7 @@ const EXIT_NOT_FOUND = 127
 const WEAKEST_BLOCK =
   'systemd-inhibit --mode=block-weak "$@" 2>/dev/null || exec systemd-inhibit --mode=block "$@"'
 
-/**
- * The end of the input ends the monitor. The end of the monitor ends the lock, because a lock that nobody releases would
- * delay every suspend.
- */
+/** Closing stdin stops the monitor. When the monitor exits, the lock is released, because an abandoned lock would delay every suspend. */
 const MONITOR =
   'exec 3<&0; { read -r _ <&3; kill 0; } & gdbus monitor --system --dest org.freedesktop.login1; kill 0'
 const SLEEP_SIGNAL = 'org.freedesktop.login1.Manager.PrepareForSleep (true,)'
@@ -77,7 +74,7 @@ function environment(): NodeJS.ProcessEnv {
 
 export const takeLock: TakeLock = (kind, listener) => {
   const [program, ...args] = commandOf(kind)
-  // In a process group of its own, `kill 0` does not reach the node, and Ctrl-C does not reach the lock.
+  // Use a separate process group, so that `kill 0` does not reach the node and Ctrl-C does not reach the lock holder.
   const child = spawn(program, args, { env: environment(), cwd: '/', detached: true })
   let isOver = false
   let errors = ''
@@ -110,7 +107,7 @@ export const takeLock: TakeLock = (kind, listener) => {
 export const isDenial = (errors: string): boolean =>
   /^Failed to inhibit: .*(denied|authentication)/im.test(errors)
 
-/** Whether this machine can suspend, and its polkit takes rules. No lock of Linux keeps Windows awake. */
+/** Whether this machine can suspend and its polkit supports rules files. False under WSL, where a Linux lock cannot keep Windows awake. */
 export const needsPolkitRule = (): boolean => canSuspend() && !isWsl() && existsSync('/etc/polkit-1/rules.d')
 
 /** Whether logind runs and refuses this process the lock that blocks a suspend. */

@@ -2,13 +2,13 @@ import { CodedError } from '../../base/index.ts'
 import type { TlsFiles } from '../../http/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
 
-/** Settings that only the façade uses. Its addresses are among the node's other addresses. */
+/** Settings that only the façade uses. Its host and port are in `NodeConfig`. */
 export interface FacadeConfig {
   /** Whether legacy clients are served. */
   readonly legacy: boolean
-  /** Whether they may join and send heartbeats. */
+  /** Whether legacy clients may join and send heartbeats. */
   readonly join: boolean
-  /** `undefined`: the age of the data directory decides. */
+  /** Whether other local accounts may use legacy routes without a token. `undefined`: depends on the version that created the data directory. */
   readonly otherAccounts: boolean | undefined
   readonly scopeId: string | undefined
   readonly bodyBytesMax: number
@@ -19,7 +19,7 @@ export interface FacadeConfig {
   readonly workAgent: number
   /** `undefined`: clients may send requests as often as they like. */
   readonly rate: { readonly perSecond: number; readonly burst: number } | undefined
-  /** In lower-case hex, like the next one. */
+  /** These keys and `resultVerifyKey` are in lower-case hex. */
   readonly signatureKeys: readonly string[]
   readonly resultVerifyKey: string | undefined
   readonly bootstrapExpiresUnixMs: number | undefined

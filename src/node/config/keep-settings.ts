@@ -7,8 +7,9 @@ import type { TomlValue } from './toml-edit.ts'
 import { writeSettings } from './write-settings.ts'
 
 /**
- * Checks the settings of a new machine before anything is made.
- * @returns a function that keeps them in `populi.toml`. @throws CodedError `config.*`, as that function does
+ * Validates the settings of a new machine before anything is created.
+ * @returns a function that saves them to `populi.toml`.
+ * @throws CodedError `config.*`, as does the returned function.
  */
 export function settingsToKeep(
   dataDir: string,
@@ -23,7 +24,7 @@ export function settingsToKeep(
   return () => writeSettings(dataDir, Object.fromEntries(given))
 }
 
-/** The value was accepted before. A table is written as lines `NAME=value`, because only one value at a time is changed in the file. */
+/** Converts a validated value for the file. A table becomes `NAME=value` lines, because the TOML editor changes one value at a time. */
 function valueInFile(value: unknown): TomlValue {
   const isTable = typeof value === 'object' && value !== null && !Array.isArray(value)
   if (!isTable) return value as TomlValue
@@ -36,7 +37,7 @@ function valueInFile(value: unknown): TomlValue {
 }
 
 /**
- * Keeps in `populi.toml` whether this node lends itself, unless it is a witness, which never does. Without `on`, it only reads.
+ * Writes `remote.lend` to `populi.toml`. Only reads it if `on` is undefined or the node is a witness, which never runs tasks.
  * @param read loads the configuration as the node does.
  * @throws CodedError `config.*`
  */
@@ -52,9 +53,9 @@ export function changeLend(
 }
 
 /**
- * For a running node that has switched something off although `populi.toml` has a mistake or cannot be written, because its
- * owner must be able to take the machine back. Writes the setting if that is possible.
- * @returns `thrown`, with a hint that says what has become of the command.
+ * Tries to save `key = false` after an error with `populi.toml`. The running node has turned the setting off anyway, because its owner
+ * must always be able to reclaim the machine.
+ * @returns `thrown`, with a hint that says whether the setting was saved.
  */
 export function offDespite(thrown: unknown, dataDir: string, key: string): CodedError {
   const { code, message, hint, details } = toCodedError(thrown)

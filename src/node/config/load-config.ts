@@ -27,7 +27,7 @@ import { PRESETS, type Preset, type Timings } from './timings.ts'
 import { readTomlFile, type TomlFile } from './toml-file.ts'
 
 export interface NodeConfig {
-  /** The interfaces to which the owner agreed; empty: `peerHost` and `facadeHost` say where the node listens. It can change while the node runs. */
+  /** The interfaces to listen on. If empty, `peerHost` and `facadeHost` apply. Can change while the node runs. */
   peerOn: readonly string[]
   readonly peerHost: string
   readonly peerPort: number
@@ -45,7 +45,7 @@ export interface NodeConfig {
   readonly driftRatio: number
   /** `wsl`: unreliable, because the setting is `auto` under WSL2. */
   readonly leaseClock: 'auto' | 'reliable' | 'unreliable' | 'wsl'
-  /** Between TERM and KILL. */
+  /** The grace period between SIGTERM and SIGKILL. */
   readonly stopGraceMs: number
   /** The autopilot's policy for this node; for a witness `always`. */
   readonly voterPolicy: VoterPolicy
@@ -61,32 +61,32 @@ export interface NodeConfig {
   readonly provider: string | undefined
   readonly gatesOpen: boolean
   readonly hasGroups: boolean
-  /** `populi switch` changes it while the node runs. */
+  /** Whether placement scores the candidate nodes. `populi switch` changes it while the node runs. */
   isScored: boolean
-  /** `undefined`: the system's own library, if the kernel has a driver. */
+  /** `undefined`: use the system's NVML library, if the kernel has an NVIDIA driver. */
   readonly nvmlLibrary: string | undefined
   readonly gpuSystemRoot: string
-  /** `undefined`: only on a machine without a card. */
+  /** Whether tasks may use the integrated GPU. `undefined`: only on a machine without a discrete GPU. */
   readonly gpuIntegrated: boolean | undefined
   readonly gpuLookEveryMs: number
   readonly gpuDesktopMib: number
   readonly gpuIgnorePrograms: readonly string[]
-  /** `undefined`: a task keeps its GPU to its end, even if the owner's programs use it. */
+  /** `undefined`: a task keeps its GPU until it finishes, even if the owner's programs use that GPU. */
   readonly gpuYieldAfterMs: number | undefined
   readonly gpuQuarantineMs: number
   readonly deviceClass: string | undefined
-  /** `undefined`: the GPUs that are there are offered. `true` does not add any. */
+  /** `false` hides the GPUs. `undefined` and `true` both advertise only the detected ones. */
   readonly advertiseGpu: boolean | undefined
   readonly advertiseVulkan: boolean
   readonly advertiseWebgpu: boolean
   readonly advertiseNpu: boolean
-  /** Full paths by their names. `populi reload` changes them while the node runs. */
+  /** Absolute paths, keyed by name. `populi reload` changes them while the node runs. */
   paths: Readonly<Record<string, string>>
   /** Variables for all commands on this machine. */
   readonly commandsEnv: Readonly<Record<string, string>>
   /** `undefined`: commands start in the home folder. */
   readonly commandsCwd: string | undefined
-  /** `undefined`: all that the machine has. */
+  /** `undefined`: all cores of the machine. */
   readonly commandsCores: number | undefined
   readonly commandsMemoryMib: number | undefined
   readonly commandsNice: number
@@ -104,9 +104,9 @@ export interface WholeConfig extends NodeConfig {
   readonly tailscaleSocket: string | undefined
   readonly meshEnabled: boolean
   readonly keepsAwake: boolean
-  /** `voterPolicy` was given, and is no default. */
+  /** True if `voterPolicy` was set explicitly. */
   readonly isVoterPolicySet: boolean
-  /** `settingsOf` reads it. */
+  /** The values of the features' settings. Read them with `settingsOf`. */
   readonly ofFeatures: Readonly<Record<string, unknown>>
   readonly facade: FacadeConfig
 }
@@ -197,7 +197,7 @@ function proxyOf(flags: ConfigFlags, layers: Layers): string | undefined {
   return proxy instanceof Refused || proxy === 'off' ? undefined : proxy
 }
 
-/** The timing argument of leases needs a bound only for a machine's own clock, so one machine can widen it alone. */
+/** Reads the lease clock settings. Lease safety needs a drift bound only for each machine's own clock, so one machine can raise it alone. */
 function clockOfLeases(flags: ConfigFlags, layers: Layers): Pick<NodeConfig, 'leaseClock' | 'driftRatio'> {
   const given = readSetting(SETTINGS.leaseClock, flags.leaseClock, layers)
   const leaseClock = given === 'auto' && isWsl() ? 'wsl' : given
@@ -206,7 +206,7 @@ function clockOfLeases(flags: ConfigFlags, layers: Layers): Pick<NodeConfig, 'le
   return { leaseClock, driftRatio: readSetting(drift, flags.driftRatio, layers) }
 }
 
-/** The fleet role replaces only defaults, so a setting that was given wins. */
+/** The fleet role changes only defaults, so an explicit setting wins. */
 function partInFleet(
   flags: ConfigFlags,
   layers: Layers,
@@ -224,7 +224,7 @@ function partInFleet(
   }
 }
 
-/** An address on the command line is meant for this start, so it replaces the interfaces that the file has. */
+/** A listen address on the command line overrides the interfaces in `populi.toml` for this run. */
 function interfacesOf(flags: ConfigFlags, layers: Layers): readonly string[] {
   const isAddressGiven = flags.peerHost !== undefined || flags.facadeHost !== undefined
   if (flags.peerOn === undefined && isAddressGiven) return []
@@ -238,10 +238,7 @@ function interfacesOf(flags: ConfigFlags, layers: Layers): readonly string[] {
   })
 }
 
-/**
- * The grace between TERM and KILL must leave time inside the lease for renewals and for the proof that nothing is left
- * (`STOP_GRACE_PART_MAX`).
- */
+/** The TERM-to-KILL grace period must leave time within the lease for renewals and for verifying that no process remains (`STOP_GRACE_PART_MAX`). */
 function fittingGrace(chosenMs: number | undefined, leaseTtlMs: number): number {
   const maxMs = Math.floor(leaseTtlMs * STOP_GRACE_PART_MAX)
   if (chosenMs === undefined) return Math.min(DEFAULT_STOP_GRACE_MS, maxMs)
@@ -255,7 +252,7 @@ function fittingGrace(chosenMs: number | undefined, leaseTtlMs: number): number 
   })
 }
 
-/** A witness that does not vote is a contradiction. Which of the two settings was meant is not guessed. */
+/** A witness must vote. Reject the conflicting settings instead of guessing which one was meant. */
 function checkWitness(voterPolicy: VoterPolicy): void {
   if (voterPolicy === 'never')
     throw new CodedError('config.invalid', {

@@ -1,4 +1,4 @@
-/** The table `[paths]`: where this machine has the files and folders that commands know by name. */
+/** The `[paths]` table: maps the names that commands use to files and folders on this machine. */
 
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
@@ -28,7 +28,7 @@ const pathsKind: ValueKind<Paths> = {
         return new Refused(`the path of ${name} must be one line that begins with / or ~/`)
       const twin = Object.keys(paths).find((other) => pathVariable(other) === pathVariable(name))
       if (twin !== undefined) return new Refused(`${twin} and ${name} would both be $${pathVariable(name)}`)
-      // A final slash changes what programs such as rsync do, so it is left to the command.
+      // `resolve` drops a trailing slash. It changes what programs such as rsync do, so the command must add it if needed.
       paths[name] = resolve(path.replace(/^~/, () => homedir()))
     }
     return paths

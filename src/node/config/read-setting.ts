@@ -1,7 +1,4 @@
-/**
- * Reads one setting from its layers. A flag wins over the environment, that over `populi.toml`, and that over the
- * default.
- */
+/** Reads one setting. In order of precedence: flag, environment, `populi.toml`, default. */
 
 import { CodedError } from '../../base/index.ts'
 import { acceptedBy, Refused, type Setting, shownText } from '../../base/values/index.ts'
@@ -19,10 +16,7 @@ interface Found {
   readonly source: string
 }
 
-/**
- * A value that does not fit is refused, with its key, what it was and what is accepted. Nothing is guessed.
- * @throws CodedError `config.invalid`
- */
+/** Rejects an invalid value with an error that names the key, the value and what is accepted. @throws CodedError `config.invalid` */
 export function readSetting<Value>(setting: Setting<Value>, flag: unknown, layers: Layers): Value {
   const found = find(setting, flag, layers)
   if (found === undefined) return setting.default
@@ -48,7 +42,7 @@ function find(setting: Setting<unknown>, flag: unknown, layers: Layers): Found |
     }
   for (const name of setting.env) {
     const raw = layers.env[name]
-    // Shells and unit files set a variable to nothing in order to unset it.
+    // Treat an empty variable as unset, because that is how shells and unit files often clear one.
     if (raw === undefined || raw.trim() === '') continue
     const older = name.startsWith('VOX_') ? setting.older : undefined
     const understood = older === undefined ? raw : older(raw)

@@ -1,16 +1,16 @@
-/** Decides from the settings what this node does for other nodes, and they for it. ADR 0036 has the table. */
+/** Derives from the settings whether this node runs other nodes' tasks and may send tasks to them. ADR 0036 has the table. */
 import { CodedError } from '../../base/index.ts'
 import { type Layers, readSetting, sourceOf } from './read-setting.ts'
 import { SETTINGS } from './settings.ts'
 
 /** `populi lend` and `populi switch` replace these fields while the node runs. */
 export interface RemoteUse {
-  /** Whether this switch and the next one let tasks leave this node. */
+  /** Tasks may be sent to other nodes only if both this and `leaseGating` are on. */
   remoteExecute: boolean
   leaseGating: boolean
   /** Whether this node runs tasks of other nodes. */
   lends: boolean
-  /** The settings that decide this instead of the line that `populi lend` writes, in one clause each. */
+  /** The settings that override the line written by `populi lend`, each as a human-readable clause. */
   because: readonly string[]
   /** The command or order that has turned the switch `remote` off. */
   switchedOffBecause?: string | undefined
@@ -49,7 +49,7 @@ export function readRemoteUse(
   }
 }
 
-/** A witness that executes is a contradiction. Which of the two settings was meant is not guessed. */
+/** A witness never runs tasks. Reject the conflicting settings instead of guessing which one was meant. */
 const witnessExecutes = (): CodedError =>
   new CodedError('config.invalid', {
     key: SETTINGS.remoteExecute.key,

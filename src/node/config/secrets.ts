@@ -3,10 +3,7 @@ import type { Credentials, FacadeSecrets } from '../../http/index.ts'
 import { readTextFile } from '../text-files/index.ts'
 import type { FacadeConfig } from './facade-config.ts'
 
-/**
- * The variables of the legacy server and their purposes. With `_FILE` behind its name, a variable holds the path of a
- * file instead.
- */
+/** The legacy server's secret variables, with descriptions. With the suffix `_FILE`, a variable names a file that holds the secret. */
 export const SECRETS = {
   VOX_MESH_TOKEN:
     'Token for all routes of the legacy HTTP interface. A client can also get it in exchange for `VOX_MESH_BOOTSTRAP_TOKEN`.',
@@ -24,7 +21,7 @@ type SecretName = keyof typeof SECRETS
 
 /** The text after `Bearer ` in a request. HTTP allows no other characters there. */
 const TOKEN = /^[\t\x20-\x7e]+$/
-/** `VOX_MESH_TOKEN=…`, `token: …`, `{"token": …`, `Bearer …`. A secret may contain `=`, so only known names count. */
+/** Matches a name before the secret: `VOX_MESH_TOKEN=…`, `token: …`, `{"token": …`, `Bearer …`. Only known names, as a secret may contain `=`. */
 const NAMED =
   /^(export\s+)?([A-Z_]{4,}|\w*([Tt]oken|TOKEN|[Ss]ecret|SECRET)\w*)\s*(=\s*[^=\s]|:\s)|^\{\s*"\w+"\s*:|^([Bb]earer|[Aa]uthorization:)\s/
 const QUOTED = /^(["'`“”‘’„«]).*["'`“”‘’»]$/s
@@ -66,7 +63,7 @@ export function filled(text: string | undefined): string | undefined {
   return trimmed === '' ? undefined : trimmed
 }
 
-/** An empty file is a mistake: without the secret the façade could be open. */
+/** Reads a secret from the file that the variable `name` points to. An empty file is an error, because it could leave the façade open. */
 export function fromFile(
   name: string,
   env: Readonly<Record<string, string | undefined>>,

@@ -1,6 +1,6 @@
 /**
- * The settings of the core; a feature declares its own. The configuration (load-config.ts), the flags of `populi up` and
- * docs/reference/configuration.md all follow from it, and a test compares the page.
+ * The core's settings; features declare their own. The configuration (load-config.ts), the flags of `populi up` and
+ * docs/reference/configuration.md are derived from them, and a test checks that the page is current.
  */
 
 import { LIMITS, MiB } from '../../base/index.ts'
@@ -65,16 +65,16 @@ const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const satisfi
 const VOTER_POLICIES = ['auto', 'always', 'never'] as const
 export type VoterPolicy = (typeof VOTER_POLICIES)[number]
 
-/** How willing an owner is to lend a node. */
+/** This node's priority when other nodes choose where to run their tasks. */
 const LENDING = ['first', 'normal', 'last'] as const
 export type Lending = (typeof LENDING)[number]
 
 const PRESET_NAMES = Object.keys(PRESETS) as Preset[]
 
 /**
- * Part of the lease TTL that the grace between TERM and KILL may take. The first third belongs to the first renewal.
- * With a quarter for the grace, two more renewals and the proof that nothing is left fit before `T·(1−ρ)`, the time at
- * which the worker must be terminated.
+ * The largest fraction of the lease TTL that the TERM-to-KILL grace period may take. The first third of the TTL is for the first renewal.
+ * With a quarter for the grace period, two more renewals and the check that no process remains fit before `T·(1−ρ)`, by which time the
+ * task's processes must have ended.
  */
 export const STOP_GRACE_PART_MAX = 1 / 4
 

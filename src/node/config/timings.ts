@@ -14,17 +14,11 @@ export interface Timings {
   readonly raftTickMs: number
   /** Ticks between two heartbeats of a leader. */
   readonly raftHeartbeatTicks: number
-  /**
-   * The same for learners that have every entry. `populi status` at a learner notices a lost leader after three of
-   * them.
-   */
+  /** Ticks between two heartbeats to an up-to-date learner. `populi status` on a learner reports a lost leader after three missed ones. */
   readonly raftLearnerHeartbeatTicks: number
-  /**
-   * After two seconds without work, followers wait this many times longer before they miss the leader:
-   * `RaftOptions.idlePace`.
-   */
+  /** Multiplier of the followers' election timeout after two idle seconds: `RaftOptions.idlePace`. */
   readonly raftIdlePace: number
-  /** Ticks between two heartbeats during that time. */
+  /** Ticks between two heartbeats while the authority is idle. */
   readonly raftIdleHeartbeatTicks: number
   /**
    * A follower waits between this and twice this many ticks before it starts an election, chosen at random each time

@@ -1,7 +1,7 @@
 /**
- * Changes one setting in the text of `populi.toml` and nothing else. The parser does not tell where a value is, so this
- * tries the few places that are possible, and takes the first text that the parser reads as the old settings with this
- * one changed. A wrong place, such as the same words in a comment or a long text, is never taken.
+ * Changes one setting in the text of `populi.toml` and preserves the rest. The parser reports no positions, so this tries the few
+ * possible edits and takes the first that parses to the old settings with only this one changed. That rules out a false match in a
+ * comment or a multi-line string.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { TomlError } from 'smol-toml'
@@ -9,7 +9,7 @@ import { tomlValues } from './toml-file.ts'
 
 export type TomlValue = string | number | boolean | readonly string[]
 
-/** @param key with its table, such as `remote.lend`. @returns `undefined` when no place is safe. */
+/** @param key the dotted key, such as `remote.lend`. @returns the edited text, or `undefined` if no edit is safe. */
 export function withSetting(text: string, key: string, value: TomlValue): string | undefined {
   const now = tomlValues(text)
   if (isDeepStrictEqual(now.get(key), value)) return text

@@ -7,11 +7,11 @@ import { isTable, parseToml, readTextFile } from '../text-files/index.ts'
 export interface TomlFile {
   readonly path: string
   readonly text: string
-  /** By their dotted keys. */
+  /** The parsed values, by dotted key. */
   readonly values: ReadonlyMap<string, unknown>
 }
 
-/** The address or the topic of a channel is enough to use it, so errors do not repeat them. */
+/** Redacted from errors, because anyone who knows a notification channel's URL or topic can use it. */
 const MAY_BE_SECRET = /(https?:\/\/|\b(?:topic|token)\s*[=:]\s*).*/
 
 /**
@@ -86,7 +86,7 @@ function* leaves(
   }
 }
 
-/** @param where the place of the key, for people. */
+/** @param where a human-readable description of where the key was found. */
 export function unknownKey(key: string, where: string, known: Iterable<string>): CodedError {
   const names = [...known].sort()
   const meant = nearest(key, names)

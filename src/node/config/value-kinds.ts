@@ -1,4 +1,4 @@
-/** Kinds of values that only settings have. `base/values` has those that the command line uses, too. */
+/** Value parsers used only by settings. Those shared with the command line are in `base/values`. */
 
 import { isIP } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -23,7 +23,7 @@ export const portKind = wholeKind(0, 65_535, 'a whole number from 0 to 65535, wh
 const listOf = (item: ValueKind<string>, max: number, what: string): ValueKind<readonly string[]> =>
   listKind(item, { accepts: `up to ${max} ${what}`, max, splitsAtSpaces: true })
 
-/** `/ip4/10.0.0.1/tcp/9846`, or `10.0.0.1:9846` for the same. */
+/** Accepts `/ip4/10.0.0.1/tcp/9846`, or its shorthand `10.0.0.1:9846`. */
 const peerAddressKind = wordKind(
   'an address such as 192.168.1.5:9846 or /ip4/192.168.1.5/tcp/9846',
   (text) => {
@@ -97,7 +97,7 @@ export const httpUrlsKind = listOf(
   'http or https URLs',
 )
 
-/** 32 bytes in hexadecimal or base64; always hexadecimal in the program. */
+/** Accepts 32 bytes in hexadecimal or base64, and normalises them to hexadecimal. */
 export const ed25519Kind = wordKind(
   'an Ed25519 public key: 64 hexadecimal digits, or 32 bytes in base64',
   (text) => {
@@ -136,7 +136,7 @@ export const variablesKind: ValueKind<Readonly<Record<string, string>>> = {
 }
 
 function variableText(name: string, value: unknown): string | Refused {
-  // Numbers are natural in the file, as in `OMP_NUM_THREADS = 8`.
+  // Accept unquoted integers, as in `OMP_NUM_THREADS = 8`.
   const text = Number.isSafeInteger(value) ? String(value) : value
   if (!/^[^=\0]+$/.test(name)) return new Refused('a variable has no name')
   if (typeof text !== 'string') return new Refused(`the value of ${name} is not a text in quotes`)
@@ -145,7 +145,7 @@ function variableText(name: string, value: unknown): string | Refused {
     return new Refused(`${name} is longer than ${LIMITS.argumentBytesMax} bytes`)
   if (isSecretVariable(name))
     return new Refused(`${name} is a secret of the node, which commands must not have`)
-  // Without this, a shell's `PATH=/opt/bin:$PATH` would hide every program of the system.
+  // Variables are not expanded, so a shell-style `PATH=/opt/bin:$PATH` would hide all system programs.
   if (name === 'PATH' && /(^|:)[$~]/.test(text))
     return new Refused('PATH has to name all its folders, because `$PATH` and `~` are not replaced')
   return text

@@ -54,10 +54,7 @@ const OTHER_VARIABLES: readonly string[] = [
   'POPULI_TASK_ID',
 ]
 
-/**
- * Warns of each variable that is set and has no effect: one that was replaced, or one with a name of this program that
- * nothing reads.
- */
+/** Warns about each variable that is set but has no effect: obsolete variables and unknown `POPULI_*` names. */
 export function tellIdleVariables(
   env: Readonly<Record<string, string | undefined>>,
   logger: Logger,

@@ -17,9 +17,9 @@ import { CONFIG_FILE } from './load-config.ts'
 import { type TomlValue, withSetting } from './toml-edit.ts'
 
 /**
- * A file that is not TOML stays as it is.
- * @param settings by their keys, such as `remote.lend`.
- * @throws CodedError `config.not_written`, with the lines to write.
+ * Leaves the file unchanged if it is not valid TOML.
+ * @param settings values by dotted key, such as `remote.lend`.
+ * @throws CodedError `config.not_written`, with the lines to add by hand.
  */
 export function writeSettings(dataDir: string, settings: Readonly<Record<string, TomlValue>>): void {
   const named = join(dataDir, CONFIG_FILE)
@@ -44,7 +44,7 @@ export function writeSettings(dataDir: string, settings: Readonly<Record<string,
 }
 
 interface Existing {
-  /** The file itself where `populi.toml` is a link to it. */
+  /** The resolved path, in case `populi.toml` is a symlink. */
   readonly path: string
   readonly mode: number
   readonly bytes: Buffer
@@ -57,7 +57,7 @@ function existing(named: string): Existing {
   return { path, mode: statSync(path).mode & 0o777, bytes: readFileSync(path) }
 }
 
-/** A crash leaves the old file or the new one, and never a part. */
+/** Replaces the file atomically: a crash leaves either the old or the new content. */
 export function replaceFile({ path, mode }: Omit<Existing, 'bytes'>, bytes: Uint8Array): void {
   const draft = `${path}.new-${process.pid}`
   try {

@@ -12,7 +12,7 @@ type Route = `${'GET' | 'POST'} /v1/${string}`
 /** The audit log leaves this call out, because it changes nothing or belongs to a task that is recorded. */
 export const NO_AUDIT = 'no audit'
 
-/** An input that is sent as it is, and may have no end. */
+/** Marks a call's input as a raw byte stream, which may be unbounded. */
 export const BYTES = z.custom<AsyncIterable<Uint8Array>>()
 
 /** Made of names and ids only, so that no token, invite or argument of a command can get into the log. */
@@ -20,9 +20,9 @@ export interface AuditEntry<Seen = unknown> {
   /** Such as `task.cancel`. It is a label in `/metrics`, so it must not come from free text. */
   readonly action: string
   readonly subject: string
-  /** Changes that can come by the thousand are kept with the events of tasks, so that they do not displace the others. */
+  /** Set for high-volume actions. They are stored with the task events, so that they do not displace other audit entries. */
   readonly isFrequent?: boolean
-  /** The change is done as soon as this returns a subject for the result or for an event. */
+  /** Called with the call's result or with each event. The change is logged as done once this returns a subject. */
   doneWith?(seen: Seen): string | undefined
 }
 
@@ -33,18 +33,18 @@ type Asked<Path extends Route, Input> = [
 
 interface Declared<Path extends Route, Input, Seen> {
   readonly route: Path
-  /** The roles that this machine must have. */
+  /** This machine must have one of these roles. */
   readonly roles: Roles
   readonly input?: z.ZodType<Input>
-  /** The handler of this call about a task also answers on its worker, while the submitter is away. */
+  /** The task's worker can also answer this call while the submitter is offline. */
   readonly atWorker?: true
-  /** This use of a call about a task names something on the caller's machine, so other machines may not make it. */
+  /** Whether the arguments of a task call refer to something on the caller's machine. Other machines may not make such a call. */
   readonly isLocal?: (...asked: Asked<Path, Input>) => boolean
-  /** Returns `undefined` for a use that changes nothing. */
+  /** Builds the audit entry, or returns `undefined` if the call changes nothing with these arguments. */
   readonly audit: typeof NO_AUDIT | ((...asked: Asked<Path, Input>) => AuditEntry<NoInfer<Seen>> | undefined)
 }
 
-/** The subject of `control.interrupted`, and the command that shows what became of it. */
+/** Details for a `control.interrupted` error: what was interrupted, and the command that shows its outcome. */
 type Interruption = { readonly what: string; readonly nextCommand: string }
 
 export interface Call<Args extends readonly unknown[] = never, Result = unknown> {
@@ -60,7 +60,7 @@ export interface Call<Args extends readonly unknown[] = never, Result = unknown>
   readonly isLocal?: (...asked: unknown[]) => boolean
   readonly lastEvent?: string
   readonly about?: (task: TaskId | undefined, ...asked: unknown[]) => Interruption
-  /** Only carries the types. */
+  /** Exists only for type inference, and is never set. */
   readonly signature?: (...args: Args) => Result
 }
 
@@ -77,7 +77,7 @@ export const call = <Path extends Route, Input = never, Output = void>(
   },
 ): Call<Asked<Path, Input>, Output> => ({ answer: 'value', ...declared }) as never
 
-/** A call whose answer may take for ever. Its handler learns through the signal that the caller has gone. */
+/** A call that may block indefinitely before it answers. The handler's signal aborts when the caller disconnects. */
 export const lateCall = <Path extends Route, Output, Input = never>(
   declared: Declared<Path, Input, Output> & {
     readonly output: z.ZodType<Output>
@@ -87,20 +87,20 @@ export const lateCall = <Path extends Route, Output, Input = never>(
 
 export type Report<Event> = (event: Event) => Promise<void>
 
-/** A call that reports events. The next one waits until `report` has settled, so a slow reader slows the handler. */
+/** A call that streams events. Each event waits until the previous `report` has settled, so a slow reader slows the handler. */
 export const streamCall = <Path extends Route, Event extends { readonly type: string }, Input = never>(
   declared: Declared<Path, Input, Event> & {
-    /** Events of the type `output` cross as raw bytes, so the schema does not have to describe them. */
+    /** Events of type `output` are sent as raw bytes, so the schema need not describe them. */
     readonly output: z.ZodType<Event>
     /** The call is interrupted if it ends without an event of this type. */
     readonly lastEvent?: NoInfer<Event['type']>
-    /** @param task the one that the last event `state` has named. */
+    /** @param task the task named by the most recent `state` event. */
     readonly about: (task: TaskId | undefined, ...asked: Asked<Path, Input>) => Interruption
   },
 ): Call<[...Asked<Path, Input>, report: Report<Event>, signal: AbortSignal], void> =>
   ({ answer: 'events', ...declared }) as never
 
-/** For a stream about which `populi status` tells most. */
+/** Builds an `about` function that points the user to `populi status` after an interruption. */
 export const aboutThis = (what: string) => (): Interruption => ({ what, nextCommand: 'populi status' })
 
 /** The functions that answer the calls in a node. */
@@ -110,7 +110,7 @@ export type Handlers<Of extends Calls> = {
     : never
 }
 
-/** The same calls for their users. */
+/** The client-side functions for a set of calls. */
 export type Client<Of extends Calls> = {
   readonly [Name in keyof Of]: Of[Name] extends Call<infer Args, infer Result>
     ? (...args: Args) => Promise<Result>

@@ -1,4 +1,4 @@
-/** A command that runs inside a task, or for an agent, says so for the audit log. It has the account of the node, so it could also lie. */
+/** Headers that name the calling task or agent for the audit log. They cannot be verified, because the caller runs as the node's user. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { LIMITS } from '../../base/index.ts'
 
@@ -15,7 +15,7 @@ export function callingTask(env: NodeJS.ProcessEnv): Readonly<Record<string, str
 
 export const taskOfCall = (headers: IncomingHttpHeaders): string | undefined => idIn(headers[HEADER])
 
-/** A client chooses its own name, so only plain characters of it get into headers and logs. */
+/** Sanitises the name that a client chose for itself, before it goes into headers and logs. */
 export const agentName = (claimed: string): string =>
   (claimed.match(/[\w.]+/g) ?? ['unnamed']).join('-').slice(0, LIMITS.agentNameCharsMax)
 

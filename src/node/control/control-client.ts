@@ -19,14 +19,14 @@ const ANSWER = 'answer of the node'
 
 const errorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string() })
 
-/** Without it, Node.js computes the name of a TLS server for each request, which takes 8 ms the first time. A unix socket has none. */
+/** Stops Node.js from computing a TLS server name per request, which takes 8 ms the first time. A unix socket needs none. */
 const NO_SERVER_NAME = { servername: '' }
 
 interface Outgoing {
   readonly method: string
   readonly path: string
   readonly body: unknown
-  /** Sent as they are, instead of `body`. */
+  /** Raw bytes to stream instead of `body`. */
   readonly pieces: AsyncIterable<Uint8Array> | undefined
   readonly signal: AbortSignal | undefined
   readonly isSlow: boolean
@@ -53,7 +53,7 @@ export function connect<Of extends Calls>(
   return clientOf(calls, (call, args) => caller.call(call, args))
 }
 
-/** Makes one call over a stream to another machine, whose owner decides how long it may be silent. */
+/** Makes one call over a stream to another machine. It sets no timeout; that is up to the code that owns the stream. */
 export const callOver = (stream: Duplex, peer: string, call: Call, args: unknown[]): Promise<unknown> =>
   new Caller({
     open: async () => ({ createConnection: () => stream }),
@@ -162,7 +162,7 @@ function socketFailure(dataDir: string, cause: unknown): CodedError {
   return new CodedError('net.disconnected', { peer: `the node on ${dataDir}` }, { cause })
 }
 
-/** When `report` throws, the connection closes and its error comes out here. */
+/** If `report` throws, the connection is closed and that error is rethrown. */
 async function readFrames(
   response: IncomingMessage,
   call: Call,
@@ -200,7 +200,7 @@ function valueIn({ kind, payload }: Frame, schema: z.ZodType): unknown {
   return fromJson(schema, text, ANSWER, { jitless: true })
 }
 
-/** The stream. `failure` translates errors of the stream, but not those of its reader; `undefined`: not an error. */
+/** Yields the response's chunks. `failure` maps stream errors (not the consumer's), and returns `undefined` to ignore one. */
 async function* readable(
   response: IncomingMessage,
   failure: (cause: unknown) => CodedError | undefined,

@@ -41,7 +41,7 @@ interface ControlServerInit {
   readonly dataDir: string
   readonly logger: Logger
   readonly rights: Pick<Rights, 'refusalHere'>
-  /** The name of a task that runs here, under which the audit log records its calls. */
+  /** Returns the caller name under which the audit log records the calls of a task that runs on this node. */
   readonly callerOfTask?: (taskId: string) => string | undefined
   /** Called when a call broke an invariant, so that the node has to stop. */
   readonly onFatal: (error: InvariantError) => void
@@ -52,7 +52,7 @@ interface Served {
   invoke(who: string, call: Call, args: unknown[]): unknown
 }
 
-/** A server starts and stops once. */
+/** A server cannot be restarted after `stop`. */
 export class ControlServer {
   private readonly control: Served
   private readonly init: ControlServerInit
@@ -121,7 +121,7 @@ export class ControlServer {
     if (refusal !== undefined) throw refusal
     const body = method === 'GET' || call.input === BYTES ? undefined : await readJson(request)
     const asked: unknown[] = id === undefined ? [] : [taskId(id)]
-    // Keys have no end of their own, and would hold up the end of the node.
+    // Abort on shutdown: an endless input such as keystrokes would otherwise keep the node from stopping.
     if (call.input === BYTES) asked.push(addAbortSignal(this.stopping.signal, request))
     else if (call.input !== undefined) asked.push(checked(call.input, body))
     const task = taskOfCall(request.headers)
@@ -160,7 +160,7 @@ export class ControlServer {
   }
 }
 
-/** The socket is created inside `listen`, so it never exists with a wider mode. */
+/** Sets the umask around `listen`, which creates the socket, so that the socket never has wider permissions. */
 function listenPrivately(server: Server, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (cause) =>
@@ -185,7 +185,7 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
   })
   if (Number(request.headers['content-length']) > max) throw tooLong
   try {
-    // A client that has not sent the length of too long a request is cut off without an answer.
+    // A client that sends an oversized body without Content-Length is disconnected without a response.
     const body = await readUpTo(request, max)
     if (body.length > max) throw tooLong
     return body.length === 0 ? undefined : JSON.parse(body.toString())
@@ -204,7 +204,7 @@ function checked(schema: z.ZodType, body: unknown): unknown {
   return result.data
 }
 
-/** The last response on its connection, because each call has its own. Without effect when the caller has gone. */
+/** Sends a JSON response and closes the connection, which serves only one call. Does nothing if the caller has disconnected. */
 function send(response: ServerResponse, status: number, value: unknown): void {
   const body = Buffer.from(toJson(value))
   const headers = { 'content-type': 'application/json', 'content-length': body.length, connection: 'close' }
@@ -213,8 +213,8 @@ function send(response: ServerResponse, status: number, value: unknown): void {
 }
 
 /**
- * An answer that consists of many frames. When the connection closes, `signal` aborts. A frame counts as taken when the
- * connection has drained, so a slow reader holds back at most one frame and the connection's own buffer.
+ * A streamed response made of frames. `signal` aborts when the connection closes. Each write waits for the connection to drain, so a slow
+ * reader ties up at most one frame plus the connection's own buffer.
  */
 class FrameStream {
   /** Aborts when the caller has gone or the node stops, and also after the normal end. */
@@ -222,7 +222,7 @@ class FrameStream {
   private readonly response: ServerResponse
   private readonly gone = new AbortController()
 
-  /** Sends the head of the answer at once, so that the caller knows that its request has arrived. */
+  /** Sends the response headers at once, so that the caller knows that its request has arrived. */
   constructor(response: ServerResponse, stopping: AbortSignal) {
     this.response = response
     this.signal = AbortSignal.any([this.gone.signal, stopping])
@@ -240,11 +240,11 @@ class FrameStream {
     try {
       await once(this.response, 'drain', { signal: this.gone.signal })
     } catch {
-      // The caller went away during the wait. `signal` has told everything that depends on it.
+      // The caller disconnected during the wait, which `signal` has already reported.
     }
   }
 
-  /** Output crosses as raw bytes, and every other event as JSON. */
+  /** Sends command output as raw bytes, and every other event as JSON. */
   readonly report = async (event: RunEvent): Promise<void> => {
     if (event.type !== 'output') return this.write('event', toJson(event))
     const step = LIMITS.controlOutputChunkBytesMax

@@ -1,15 +1,14 @@
 /**
- * The place of the control socket, and the proof that only its owner can open it.
+ * Locates the control socket, and checks that only its owner can open it.
  *
- * The place is `<dataDir>/control.sock`. The kernel accepts paths of about 100 bytes. For a longer one, the socket lies
- * under a hashed name in a folder of the user (`XDG_RUNTIME_DIR`, else the folder for temporary files), and
- * `<dataDir>/control.sock` is a link to it. Callers follow the link instead of computing the place again, because a
- * service and a shell seldom have the same environment.
+ * The path is `<dataDir>/control.sock`. The kernel accepts socket paths of about 100 bytes. For a longer one, the socket gets a hashed
+ * name in a per-user folder (`XDG_RUNTIME_DIR`, else the temporary folder), and `<dataDir>/control.sock` is a symlink to it. Callers
+ * follow the link instead of recomputing the path, because a service and a shell seldom have the same environment.
  *
- * Any account that may write to the folder could put its own socket there. So both sides refuse a folder that belongs
- * to another account or that others may write to. The permissions of an existing folder are never changed: `--data-dir
- * /tmp` must not lock everybody out. Rejected: a token in a file (it protects no better than the socket's mode) and TCP
- * on loopback (open to every user and, through a browser, to every web page).
+ * Any account that may write to the folder could put its own socket there. So both sides refuse a folder that belongs to another account
+ * or that others may write to. The permissions of an existing folder are never changed: `--data-dir /tmp` must not lock everybody out.
+ * Rejected: a token in a file (it protects no better than the socket's mode) and TCP on loopback (open to every user and, through a
+ * browser, to every web page).
  *
  * This works on Linux and macOS. Windows has named pipes instead of these sockets and is not supported yet.
  */
@@ -35,7 +34,7 @@ export function controlSocketPath(dataDir: string): string {
     runtimeDir === undefined || runtimeDir === ''
       ? join(tmpdir(), `populi-${process.getuid?.() ?? 'user'}`)
       : join(runtimeDir, 'populi')
-  // Loaded only here, because every command needs this file.
+  // Load `node:crypto` lazily, because every CLI command imports this file.
   const { createHash } = process.getBuiltinModule('node:crypto')
   const name = createHash('sha256').update(path).digest('hex').slice(0, 32)
   return join(folder, `${name}.sock`)
@@ -57,8 +56,8 @@ export async function findControlSocket(dataDir: string): Promise<string> {
 }
 
 /**
- * Prepares the place for listening: its folders exist and are private, and the socket of a dead node is removed.
- * @throws CodedError `store.in_use` when a node answers there, `control.socket_unusable`
+ * Prepares the socket path: creates its folders, checks that they are private, and removes a stale socket.
+ * @throws CodedError `store.in_use` when a node is listening there, `control.socket_unusable`
  */
 export async function claimControlSocket(dataDir: string): Promise<string> {
   await mkdir(dataDir, { recursive: true, mode: PRIVATE_MODE })
@@ -67,7 +66,7 @@ export async function claimControlSocket(dataDir: string): Promise<string> {
   await assertPrivate(dirname(named))
   await mkdir(dirname(path), { recursive: true, mode: PRIVATE_MODE })
   await assertPrivate(dirname(path))
-  // The node may have run in another environment before, and so with its socket at another place.
+  // An earlier run with a different environment may have put its socket at another path.
   const earlier = fits(named) ? undefined : await linkTarget(named)
   for (const candidate of new Set([path, earlier ?? path])) await removeStale(candidate, dataDir)
   return path
@@ -154,7 +153,7 @@ export function someoneListens(path: string): Promise<boolean> {
   })
 }
 
-/** `ENOENT` and the like; the message of an error without a code. */
+/** Returns the system error code, such as `ENOENT`, or the error as text if it has no code. */
 export function systemCode(thrown: unknown): string {
   if (thrown instanceof Error && 'code' in thrown && typeof thrown.code === 'string') return thrown.code
   return String(thrown)

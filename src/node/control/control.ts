@@ -24,7 +24,7 @@ interface AuditLog {
   attempt<Result>(change: Change, make: () => Result): Result
 }
 
-/** Returns `undefined` for a task that the call's own handler answers for. */
+/** Lets a feature answer a call about a task. Returns `undefined` to use the call's regular handler. */
 type Elsewhere = (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
 
 export class Control {
@@ -50,12 +50,12 @@ export class Control {
     return this.routes.get(route)?.call
   }
 
-  /** Checks no role. @param who the caller, such as `browser 1` or `rule nightly`. */
+  /** Returns an in-process client, which skips the role check. @param who the caller, such as `browser 1` or `rule nightly`. */
   as<Of extends Calls>(who: string, calls: Of): Client<Of> {
     return clientOf(calls, (call, args) => this.invoke(who, call, args))
   }
 
-  /** The handler for this machine alone, without an entry in the audit log. */
+  /** Returns the call's local handler, which neither forwards to other machines nor writes to the audit log. */
   handlerOf({ route }: Call): Handler {
     const handler = this.routes.get(route)?.handler
     if (handler === undefined) throw new CodedError('wire.unknown_type', { what: 'control call', got: route })

@@ -46,14 +46,14 @@ export const orderAction = (field: string, on: boolean): string => `node.${field
 const TASK_CALLS = {
   tasks: call({ route: 'GET /v1/tasks', roles: ALL, output: tasksSchema, audit: NO_AUDIT }),
   task: call({ route: 'GET /v1/tasks/:id', roles: GIVES, output: taskDetailSchema, audit: NO_AUDIT }),
-  /** The state of a task, and what placement says of every node for it now. */
+  /** The state of a task, and the current placement verdict for each node. */
   explain: call({
     route: 'GET /v1/tasks/:id/explanation',
     roles: GIVES,
     output: explanationSchema,
     audit: NO_AUDIT,
   }),
-  /** The same for a command that is not submitted. */
+  /** Like `explain`, but a dry run for a command that has not been submitted. */
   plan: call({
     route: 'POST /v1/plan',
     roles: GIVES,
@@ -61,7 +61,7 @@ const TASK_CALLS = {
     output: explanationSchema,
     audit: NO_AUDIT,
   }),
-  /** Runs a command and reports its events until its result. When the caller goes away, the task is cancelled. */
+  /** Runs a command and streams its events, ending with the result. The task is cancelled if the caller disconnects. */
   run: streamCall({
     route: 'POST /v1/run',
     roles: GIVES,
@@ -118,7 +118,7 @@ const TASK_CALLS = {
     about: (_, id) => ({ what: `the output of task ${id}`, nextCommand: `populi logs ${id}` }),
     audit: NO_AUDIT,
   }),
-  /** Standard input. Resolves when the node has taken all of it, or when the task has ended. */
+  /** Streams standard input to a task. Resolves when the node has accepted all of it, or when the task has ended. */
   input: call({
     route: 'POST /v1/tasks/:id/input',
     roles: GIVES,
@@ -126,10 +126,10 @@ const TASK_CALLS = {
     isSlow: true,
     audit: NO_AUDIT,
   }),
-  /** Keys for the terminal of a task, even if its standard input comes from a pipe. */
+  /** Streams keystrokes to a task's terminal, even if its standard input comes from a pipe. */
   keys: call({ route: 'POST /v1/tasks/:id/keys', roles: GIVES, input: BYTES, isSlow: true, audit: NO_AUDIT }),
   window: call({ route: 'POST /v1/tasks/:id/window', roles: GIVES, input: windowSchema, audit: NO_AUDIT }),
-  /** The terminal of this task stays open when its window closes. */
+  /** Detaches: the task's terminal stays open when the caller's window closes. */
   leave: call({ route: 'POST /v1/tasks/:id/leave', roles: GIVES, audit: NO_AUDIT }),
 }
 
@@ -139,7 +139,7 @@ const MESH_CALLS = {
   nodes: call({ route: 'GET /v1/nodes', roles: ALL, output: nodesSchema, audit: NO_AUDIT }),
   gpus: call({ route: 'GET /v1/gpus', roles: ALL, output: gpusSchema, audit: NO_AUDIT }),
   leases: call({ route: 'GET /v1/leases', roles: ALL, output: leasesSchema, audit: NO_AUDIT }),
-  /** The key is free when the holder is terminated or the lease has expired. With `force` it is free at once, and two owners may overlap. */
+  /** The key is freed when the holder's work has stopped or the lease expires. `force` frees it at once, so two holders may overlap. */
   revoke: call({
     route: 'POST /v1/leases/revoke',
     roles: ADMIN,
@@ -151,7 +151,7 @@ const MESH_CALLS = {
   }),
   /** The newest order for each node and field, including orders that lift another. */
   orders: call({ route: 'GET /v1/orders', roles: ALL, output: ordersSchema, audit: NO_AUDIT }),
-  /** An admin order counts here at once, and reaches the other nodes without the authority. */
+  /** An admin order takes effect on this node at once, and spreads to the others without the authority. */
   order: call({
     route: 'POST /v1/orders',
     roles: ADMIN,
@@ -166,7 +166,7 @@ const MESH_CALLS = {
     output: expulsionPlanSchema,
     audit: NO_AUDIT,
   }),
-  /** Every machine may expel itself, and keeps running then. The roles of orders decide the rest. */
+  /** Any machine may expel itself; its node keeps running. Expelling others is subject to the role check for admin orders. */
   expel: call({
     route: 'POST /v1/expulsions',
     roles: ALL,
@@ -196,7 +196,7 @@ const MESH_CALLS = {
 }
 
 const MACHINE_CALLS = {
-  /** Whether this node runs tasks of other nodes. A change is kept in `populi.toml`, and lets running tasks finish. */
+  /** Reads or sets whether this node runs other nodes' tasks. A change is saved in `populi.toml` and lets running tasks finish. */
   lend: call({
     route: 'POST /v1/lend',
     roles: RUNS,
@@ -204,7 +204,7 @@ const MACHINE_CALLS = {
     output: lendSchema,
     audit: ({ on }) => (on === undefined ? on : { action: on ? 'node.lend' : 'node.lend_off', subject: '' }),
   }),
-  /** Listens on further interfaces, and dials members at further addresses. Both are kept in `populi.toml`. */
+  /** Adds listen interfaces and peer addresses, and saves both in `populi.toml`. */
   allow: call({
     route: 'POST /v1/allow',
     roles: ALL,
@@ -212,7 +212,7 @@ const MACHINE_CALLS = {
     output: allowSchema,
     audit: ({ on, addresses }) => ({ action: 'node.allow', subject: `${on} ${addresses}`.trim() }),
   }),
-  /** `everywhere` needs the role of the request `switch.order`. */
+  /** A change with `everywhere` requires the same role as the peer request `switch.order`. */
   switches: call({
     route: 'POST /v1/switches',
     roles: ALL,

@@ -21,7 +21,7 @@ const KINDS = new Map(Object.entries(CODES).map(([kind, code]) => [code, kind as
 export const encodeFrame = (kind: FrameKind, payload: string | Uint8Array): Uint8Array =>
   Buffer.concat(frameParts(kind, payload))
 
-/** A frame for writing. A large payload is a part of its own, which saves a copy. */
+/** Encodes a frame as buffers to write. A large payload stays a separate buffer, which saves a copy. */
 export function frameParts(kind: FrameKind, payload: string | Uint8Array): readonly Uint8Array[] {
   const body = typeof payload === 'string' ? Buffer.from(payload) : payload
   assert(body.length <= LIMITS.controlFrameBytesMax, 'a control frame fits its limit')
@@ -29,10 +29,7 @@ export function frameParts(kind: FrameKind, payload: string | Uint8Array): reado
   return body.length < COPIED_BYTES_MAX ? [Buffer.concat(parts)] : parts
 }
 
-/**
- * The frames of a stream. An incomplete last frame is dropped; the reader knows whether the end was due.
- * @throws CodedError `wire.malformed`
- */
+/** Decodes a stream into frames. An incomplete last frame is dropped; the caller detects a premature end. @throws CodedError `wire.malformed` */
 export async function* decodeFrames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame> {
   const split = frameSplitter((code, length) => {
     const kind = KINDS.get(code)

@@ -1,4 +1,4 @@
-/** A machine gets a new key, and with it a new place in a mesh. Its former data are kept beside the new ones. */
+/** Archives the data directory when a machine gets a new key, and so a new identity. The old data is kept beside the new directory. */
 import { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { CodedError, describeFileError, SystemClock, silentLogger } from '../../base/index.ts'
@@ -11,15 +11,15 @@ import { checkFolder } from './folder-access.ts'
 const SETTINGS = 'populi.toml'
 
 export interface ArchivedFolder {
-  /** Where the former data are. */
+  /** The path of the archive. */
   readonly path: string
-  /** Undoes the move, unless the machine belongs to a mesh again. @returns whether it did */
+  /** Restores the archive, unless the machine has joined a mesh in the meantime. @returns whether it was restored. */
   putBack(): boolean
 }
 
 /**
- * Moves the data of a stopped node away. Its settings count for the next one, too.
- * @returns `undefined` when there is no such folder.
+ * Moves a stopped node's data to an archive, and copies `populi.toml` into the new directory.
+ * @returns `undefined` if the folder does not exist.
  * @throws CodedError `store.in_use`, `store.write_failed`, `store.other_account`
  */
 export function archiveDataDir(folder: string): ArchivedFolder | undefined {
@@ -40,7 +40,7 @@ export function archiveDataDir(folder: string): ArchivedFolder | undefined {
   }
 }
 
-/** Leaves an empty data directory. One that cannot be renamed, such as the volume of a container, keeps its data in a subfolder. */
+/** Empties the data directory by renaming it. If it cannot be renamed, such as a container volume, the data moves into a subfolder. */
 function moveAway(dataDir: string): { readonly path: string; moveBack(): void } {
   const beside = unusedPath(dataDir)
   try {
@@ -70,7 +70,7 @@ function moveIntoSubfolder(dataDir: string): ReturnType<typeof moveAway> {
   return { path, moveBack }
 }
 
-/** Data that were archived before, and the folder that the root of a file system has. */
+/** Entries that are not moved: earlier archives, and the file system's `lost+found`. */
 const STAYING = /^(populi\.old(-\d+)?|lost\+found)$/
 
 /** `populi.old`, `populi.old-2`, … */
@@ -81,10 +81,7 @@ function unusedPath(dataDir: string): string {
   }
 }
 
-/**
- * The machine to which the folder of a stopped node belongs, with the others of its mesh; `undefined` when the folder
- * belongs to no mesh. @throws CodedError `store.*`
- */
+/** Reads the names of a stopped node and its peers from its data directory; `undefined` if it belongs to no mesh. @throws CodedError `store.*` */
 export async function machineAtRest(
   folder: string,
 ): Promise<{ readonly nodeId: string; readonly others: readonly string[] } | undefined> {

@@ -1,6 +1,6 @@
 /**
- * Checks whether this account can use the data directory, before anything in it is opened. A file that may not be read
- * would look like a damaged one, and a database that two accounts have opened in turn can stay unusable for both.
+ * Checks that this account can use the data directory, before anything in it is opened. An unreadable file would look damaged, and a
+ * database that two accounts have opened one after the other can become unusable for both.
  */
 import {
   accessSync,
@@ -75,7 +75,7 @@ export function checkFolder(
   }
   if (!found.isDirectory())
     throw new CodedError('input.invalid', { field: 'data directory', got: dataDir, accepts: 'a folder' })
-  // A folder that a host mounts into a container has no node in it at first, and belongs to an account of the host.
+  // Skip the owner check for a folder without a node: a new container mount belongs to an account of the host.
   const isNew = isMaking && statOf(join(dataDir, 'identity.key')) === undefined
   if (!isNew) refuseOtherAccount(dataDir, found, command, account)
   const allowed = isReading ? ~W_OK : ~0
@@ -89,13 +89,13 @@ export function checkFolder(
     }
 }
 
-/** The nearest existing folder above `path`, in which the others must be created. */
+/** The nearest existing ancestor of `path`, in which the missing folders would be created. */
 function nearestFolder(path: string): string {
   const folder = dirname(path)
   return statOf(folder) === undefined ? nearestFolder(folder) : folder
 }
 
-/** Root could use every file, but the files that it writes would shut the owner out. */
+/** Refuses to run as root in another user's data directory, because files written by root would lock that user out. */
 function refuseOtherAccount(dataDir: string, folder: Stats, command: string, { uid }: Account): void {
   if (uid !== 0) return
   const owner = (statOf(join(dataDir, 'identity.key')) ?? folder).uid
@@ -109,10 +109,7 @@ function refuseOtherAccount(dataDir: string, folder: Stats, command: string, { u
   })
 }
 
-/**
- * On some file systems every file has one owner, for instance on shares of a host or on NFS with root squashing. Root
- * does no harm there.
- */
+/** Whether files that root creates here belong to root. If not, as on host shares or NFS with root squashing, root does no harm. */
 function leavesTraces(dataDir: string): boolean {
   const probe = join(dataDir, `.owner-${process.pid}`)
   try {
@@ -127,7 +124,7 @@ function leavesTraces(dataDir: string): boolean {
 
 function checkKind(path: string, wanted: Kind, entry: Pick<Stats, 'isDirectory'> | undefined): void {
   let found: string | undefined
-  // The socket of a killed node can remain as a link to nothing.
+  // A killed node can leave its socket behind as a dangling symlink.
   if (entry === undefined) found = wanted === 'socket' ? undefined : 'a link to a missing file'
   else if (wanted === 'folder' && !entry.isDirectory()) found = 'a file'
   else if (wanted === 'file' && entry.isDirectory()) found = 'a folder'
@@ -152,7 +149,7 @@ function noAccess(dataDir: string, path: string, { uid = 0 }: Account, cause: un
   const user = nameOf(uid, '')
   let argv = ['sudo', 'chown', '-R', user, dataDir]
   if (owner === uid) argv = ['chmod', '-R', 'u+rwX', dataDir]
-  // The folder above the data directory belongs to another account for good reasons, so its owner stays.
+  // Suggest creating the data directory, because the parent folder should keep its owner.
   if (!path.startsWith(dataDir)) argv = ['sudo', 'install', '-d', '-m', '700', '-o', user, dataDir]
   const details = {
     path,
@@ -176,7 +173,7 @@ function statOf(path: string): Stats | undefined {
   }
 }
 
-/** A folder that cannot be listed was judged as a part of the folder above it. */
+/** Returns no entries for an unreadable folder, whose permissions were already checked as an entry of its parent. */
 function entriesIn(path: string): readonly Dirent[] {
   try {
     return readdirSync(path, { withFileTypes: true })
@@ -185,13 +182,13 @@ function entriesIn(path: string): readonly Dirent[] {
   }
 }
 
-/** @param prefix stands before the number of an account without a name here; `sudo` expects `#`. */
+/** @param prefix put before the uid if the account has no name on this machine; `sudo` expects `#`. */
 function nameOf(uid: number, prefix = 'user '): string {
   let accounts = ''
   try {
     accounts = readFileSync('/etc/passwd', 'utf8')
   } catch {
-    // Numbers do as well as names.
+    // Fall back to the numeric uid.
   }
   const fields = accounts.split('\n').map((line) => line.split(':'))
   return fields.find(([, , id]) => id === String(uid))?.[0] ?? `${prefix}${uid}`

@@ -1,6 +1,6 @@
 /**
- * Notices that the data directory of a running node was deleted, moved or replaced. Without this check the node would
- * continue in memory, hold its ports, and store nothing of what it promises.
+ * Detects that the data directory of a running node was deleted, moved or replaced. Without this check the node would keep running and
+ * hold its ports, but persist nothing that it acknowledges.
  */
 import { type Stats, statSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
@@ -37,7 +37,7 @@ export class FolderWatch {
     return cancel
   }
 
-  /** After a failed write: tells whether the folder itself is the reason. */
+  /** Called after a failed write. Returns an error if the data directory is gone or inaccessible. */
   poll(): CodedError | undefined {
     try {
       if (!this.isHeld(statSync(this.lock))) return this.gone()

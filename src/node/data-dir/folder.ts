@@ -39,7 +39,7 @@ import { checkFolder } from './folder-access.ts'
 
 export type MadeFolder = OwnMembership
 
-/** The first configuration and the founder's entry. */
+/** The length of a newly founded log: the first configuration and the founder's entry. */
 const FOUNDATION_ENTRIES = 2
 
 export const storePath = (dataDir: string): string => join(dataDir, 'db')
@@ -54,7 +54,7 @@ export async function initNode(
   options: {
     dataDir: string
     nodeId?: string | undefined
-    /** Settings that are kept in `populi.toml`. */
+    /** Settings to save in `populi.toml`. */
     settings?: ConfigFlags
   },
   features: readonly SettingsOwner[],
@@ -83,9 +83,9 @@ export async function joinNode(
     dataDir: string
     invite: string
     nodeId?: string | undefined
-    /** Settings that are kept in `populi.toml`. */
+    /** Settings to save in `populi.toml`. */
     settings?: ConfigFlags
-    /** Called once when the mesh cannot answer yet and this machine tries again, with what the mesh said. */
+    /** Called once, with the mesh's error, if the mesh is not ready and the join is being retried. */
     onWait?: (reason: CodedError) => void
   },
   features: readonly SettingsOwner[],
@@ -104,7 +104,7 @@ export async function joinNode(
     clock,
     backOff: systemBackOff(options.onWait),
     proxy,
-    // A service, or a later shell, lacks the variable that may have named the proxy.
+    // Save the proxy, because a service or a later shell may lack the environment variable that named it.
     onProxied: () => {
       keep = settingsToKeep(dataDir, { ...flags, proxy }, features)
     },
@@ -115,9 +115,10 @@ export async function joinNode(
 }
 
 /**
- * Keeps settings in `populi.toml` of a machine that is set up. Interfaces and addresses are added to those in the file, and a No to lending
- * stays, because the command may be older than `populi lend off`.
- * @returns the keys that the file has as they were given. @throws CodedError `config.*`; as `checkFolder`
+ * Saves settings to `populi.toml` of an initialised machine. Interfaces and addresses are added to those in the file. An existing
+ * `remote.lend = false` is kept, because the command line may predate `populi lend off`.
+ * @returns the keys whose given values are in the file.
+ * @throws CodedError `config.*`; as `checkDataDirAccess`
  */
 export function keepSettings(
   dataDir: string,
@@ -129,7 +130,7 @@ export function keepSettings(
     const value = readConfigFile(dataDir, features).values.get(setting.key)
     return value === undefined ? undefined : setting.kind.read(value)
   }
-  // A list that cannot be read is passed on as it is, and refused there.
+  // An invalid list is passed on unchanged, so that the validation below reports it.
   const added = (setting: Setting<unknown>, given: unknown): unknown => {
     const all = [inFile(setting) ?? [], setting.kind.read(given)].flat()
     return all.some((one) => one instanceof Refused) ? given : [...new Set(all)]
@@ -146,7 +147,7 @@ export function keepSettings(
   return Object.entries(allSettings(features)).flatMap(([name, { key }]) => (name in flags ? key : []))
 }
 
-/** Adds what the invite hands on. What the new machine says about itself wins. */
+/** Adds the labels and fleet role from the invite, unless the new machine sets its own. */
 function withTraits(
   dataDir: string,
   invite: string,
@@ -164,7 +165,7 @@ function withTraits(
   }
 }
 
-/** Checks who has signed a credential of this mesh, and not whether its time is over. @throws CodedError `credential.invalid` */
+/** Verifies the signature of a credential of this mesh, but not its expiry. @throws CodedError `credential.invalid` */
 export const credentialOf = ({ rootPublicKey, scopeId }: Identity, signed: SignedCredential): Credential =>
   readCredential(rootPublicKey, scopeId, signed)
 
@@ -198,8 +199,8 @@ async function withFreshStores(
 }
 
 /**
- * Stores without an identity file are left over from an interrupted attempt, unless their log is longer than a
- * foundation. Then the folder belonged to a voter and lost a file, and its knowledge must not be replaced.
+ * Stores without an identity file are normally left over from an interrupted `init` or `join`. But a log longer than `FOUNDATION_ENTRIES`
+ * belongs to a voter that lost its identity file, and must not be overwritten.
  * @throws CodedError `store.corrupt`
  */
 async function refuseUsedStores(path: string): Promise<void> {
@@ -238,7 +239,10 @@ async function writeFoundation(stores: NodeStores, identity: Identity, atUnixMs:
 
 const KEY = 'own-account-only'
 
-/** Data directories from 0.3 on serve legacy clients without a token only to the node's account. Older ones stay as they were. */
+/**
+ * Marks a data directory from version 0.3 or later, in which only the node's own account may use legacy routes without a token. Older
+ * directories keep their behaviour.
+ */
 const markOwnAccountOnly = (meta: MetaStore): Promise<void> => meta.put(KEY, Uint8Array.of(1))
 
 export const servesOtherAccounts = ({ facade }: WholeConfig, meta: MetaStore): boolean =>

@@ -34,11 +34,11 @@ export async function isInUse(dataDir: string): Promise<boolean> {
 }
 
 /**
- * Removes log, votes and replicated state. After its start the node asks the others to take it back as a new learner
- * (ADR 0009). The identity is kept, and so are task journals that can be read.
- * @param force also when the store is sound, or when the other nodes cannot take this one back.
- * @throws CodedError `store.absent` without an identity; `store.in_use`, `store.write_failed`; without `force`
- * `store.sound`, `store.needs_this_vote`
+ * Removes the log, the votes and the replicated state. At its next start the node rejoins as a new learner (ADR 0009). The identity and
+ * readable task journals are kept.
+ * @param force proceed even if the store is healthy, or the other voters have no majority without this node.
+ * @throws CodedError `store.absent` without an identity; `store.in_use`, `store.write_failed`; without `force` `store.sound`,
+ * `store.needs_this_vote`
  */
 export async function rejoinStore(dataDir: string, { force = false } = {}): Promise<RebuildReport> {
   const folder = resolve(dataDir)
@@ -57,7 +57,7 @@ async function refuseNeedless(path: string, self: PeerId): Promise<void> {
   throw new CodedError('store.needs_this_vote', { path })
 }
 
-/** Opening the store decides. A crash leaves traces that a check mentions, but that are no damage. */
+/** The store counts as healthy if it opens. A full check would also report the harmless traces of a crash. */
 async function opens(path: string): Promise<boolean> {
   const stores = await unlessDamaged(() => openStores(path, { create: false }))
   await stores?.close()

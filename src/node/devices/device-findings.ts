@@ -1,7 +1,6 @@
 /**
- * The findings of a probe that speak against giving a device back after the processes of an execution have ended. A kernel
- * on the device can outlive its process: while the driver still lists a process, it still works for it, whatever the
- * process table says.
+ * Reasons, found by a probe, not to release a device after an execution's processes have ended. A GPU kernel can outlive its process:
+ * while the driver lists a process, the device may still be working for it, whatever the process table says.
  */
 
 import { MiB } from '../../base/index.ts'
@@ -18,16 +17,13 @@ export type WithholdReason =
 export interface Finding {
   readonly uuid: string
   readonly reason: WithholdReason
-  /** For people: the processes, or the driver's own words. */
+  /** Human-readable: the remaining processes, or the driver's message. */
   readonly detail: string
 }
 
 type ReadySample = Extract<DriverSample, { state: 'ready' }>
 
-/**
- * @param livesAs returns the start time of the process that has this pid now. Pids are reused, and then the driver
- * lists another process.
- */
+/** @param livesAs returns the start time of the process that currently has this pid, so that a reused pid is recognised. */
 export function findingsOf(
   { devices }: ReadySample,
   processes: readonly ProcessIdentity[],
@@ -45,7 +41,7 @@ function findingOf(
   const uuid = uuidOf(device)
   const listed = device.processes
   if ('missing' in listed) {
-    // A driver that never lists processes can prove nothing. The end of the process group is the only proof then.
+    // If the driver cannot list processes, the exit of the process group is the only available proof.
     if (listed.missing === 'unsupported') return undefined
     const reason = listed.missing === 'lost' ? 'gpu_lost' : 'gpu_unreadable'
     return { uuid, reason, detail: listed.reason }
@@ -63,10 +59,10 @@ function findingOf(
   return { uuid, reason: 'gpu_not_quiet', detail: named.join(', ') }
 }
 
-/** A device that has never told its uuid is named by its number. */
+/** Falls back to the device's index if the driver has not reported its uuid. */
 export function uuidOf({ uuid, index }: Device): string {
   return 'value' in uuid ? uuid.value : `device ${index}`
 }
 
-/** A lost device executes nothing. It is withheld, but the end of the execution is proven without it. */
+/** Whether the finding means that the execution may still be running. A lost device runs nothing, although it is withheld. */
 export const isUnproven = ({ reason }: Finding): boolean => reason !== 'gpu_lost'

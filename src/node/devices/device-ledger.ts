@@ -1,10 +1,10 @@
 /**
- * Which task has which devices. Devices are given to tasks only here, so two tasks never have the same one unless both
- * asked to share. The placement core (`fitDevices`) decides what a task gets, as it did when it chose this node. It is
- * asked again here, because another task may have been faster.
+ * Records which task holds which devices. Devices are assigned only here, so two tasks never hold the same one unless both asked to
+ * share. Placement already ran `fitDevices` when it chose this node; it runs again here, because another task may have taken a device
+ * since.
  *
- * The ledger is kept in memory. After a restart the driver's own list of processes shows what is left from before, and
- * it is right even where a stored record would be wrong.
+ * The ledger is kept in memory. After a restart, the driver's process list shows what is still in use, and is correct even where a stored
+ * record would not be.
  */
 import type { ExecutionId, Reason, Resources } from '../../base/index.ts'
 import { type Device, deviceObjections, fitDevices } from '../../placement/index.ts'
@@ -15,21 +15,21 @@ interface Assignment {
   readonly isShared: boolean
   /** Memory that must stay free on each of its devices, because the task may not have allocated it yet. */
   readonly reservedMib: number
-  /** For people. */
+  /** For display. */
   readonly taskId: string
 }
 
 export class DeviceLedger {
   private readonly assignments = new Map<ExecutionId, Assignment>()
 
-  /** @returns the reason why the task cannot have what it needs; `undefined`: it holds the devices until `giveBack`. */
+  /** @returns why the devices cannot be assigned, or `undefined` on success. The task then holds them until `giveBack`. */
   take(
     execution: ExecutionId,
     taskId: string,
     resources: Resources,
     devices: readonly Device[],
   ): Reason | undefined {
-    // CUDA shows a process one part of a divided device, and no other device besides.
+    // A CUDA process that uses a MIG instance sees no other device, so multi-GPU tasks cannot use MIG.
     const isForSeveral = (resources.gpus ?? 0) > 1
     const usable = isForSeveral ? devices.filter(({ uuid }) => !uuid.startsWith('MIG-')) : devices
     const fit = fitDevices(resources, usable)
@@ -44,12 +44,12 @@ export class DeviceLedger {
     return this.assignments.delete(execution)
   }
 
-  /** In the order in which they were given. */
+  /** The execution's device uuids, in the order in which they were assigned. */
   devicesOf(execution: ExecutionId): readonly string[] {
     return this.assignments.get(execution)?.uuids ?? []
   }
 
-  /** The tasks that have the device: one that has it for itself, or any number that share it. */
+  /** The tasks that hold the device: one exclusive task, or any number of sharing tasks. */
   holdersOf(uuid: string): readonly Assignment[] {
     return [...this.assignments.values()].filter(({ uuids }) => uuids.includes(uuid))
   }

@@ -25,11 +25,11 @@ import { EVERY_DEVICE_OF, type WithheldDevice, WithheldDevices } from './withhel
 
 /** The driver of this machine, or its replacement in a test. */
 export interface DeviceDriver {
-  /** Cheap: asked at the end of each execution. */
+  /** Whether the driver is present. Must be cheap, because it is read at the end of each execution. */
   readonly isThere: boolean
-  /** Cheap, and wakes no device. */
+  /** The power state of the devices. Reading it is cheap and wakes no device. */
   readonly power: DevicePower
-  /** Nothing will be asked for a while, so the devices may sleep. */
+  /** Signals that no probe will come for a while, so that the devices may sleep. */
   rest(): void
   /** Never rejects. Returns the result of a probe that began after the call. */
   sample(isForProof: boolean): Promise<DriverSample>
@@ -47,12 +47,12 @@ interface DeviceWatchInit {
   readonly self: NodeId
   /** The start time of the process that has this pid now. */
   readonly livesAs: (pid: number) => number | undefined
-  /** The interval between two probes while nothing waits for an answer. */
+  /** The interval between background probes. */
   readonly pollEveryMs: number
   readonly desktopMib: number
   /** Called with every answer of the driver. */
   readonly onSample: (sample: DriverSample) => void
-  /** Called when a device was not given back, or with `undefined` when a withheld device is free again. */
+  /** Called when a device is withheld, and with `undefined` when a withheld device is free again. */
   readonly onWithheld: (finding: Finding | undefined) => void
   /** Called when a store failed. */
   readonly failed: (thrown: unknown) => void
@@ -61,14 +61,14 @@ interface DeviceWatchInit {
 /** The interval between two probes of a device that is not released. It starts short, because most drivers need only a moment. */
 const FIRST_PAUSE_MS = 5
 const PAUSE_MS_MAX = 100
-/** Enough time for an unused device to fall asleep. */
+/** How long probing pauses, so that an idle device can enter its sleep state. */
 const FALLING_ASLEEP_MS = 30_000
-/** Enough for at least one probe, however late the execution ended. */
+/** The minimum time for a proof, which allows at least one probe even if the deadline has passed. */
 const PROOF_MS_MIN = 100
 
 export type DeviceWatches = Pick<DeviceWatch, 'start' | 'stop' | 'withheld' | 'renew' | 'prove'>
 
-/** Each driver has its own watch, so that a broken one hides no GPU of the other. */
+/** Combines the watches. Each driver has its own, so that a broken driver does not hide the other driver's GPUs. */
 export const allWatches = (watches: readonly DeviceWatch[]): DeviceWatches => ({
   start: () => {
     for (const watch of watches) watch.start()
@@ -85,12 +85,12 @@ export const allWatches = (watches: readonly DeviceWatch[]): DeviceWatches => ({
 export class DeviceWatch {
   private readonly init: DeviceWatchInit
   private readonly held: WithheldDevices
-  /** Devices of the last probe that showed any. */
+  /** The device uuids from the last probe that found any. */
   private known: readonly string[] = []
   private lastState = ''
   private cancelProbes: StopTimer | undefined
   private isProbing = false
-  /** Until this time the devices are not asked, so that they can fall asleep. */
+  /** Background probes are skipped until this time, so that the devices can sleep. */
   private restsUntil = 0
   private stopped = false
 
@@ -114,10 +114,7 @@ export class DeviceWatch {
     this.init.driver.stop()
   }
 
-  /**
-   * Before the driver's first answer its devices are unknown. A task that needs one waits then, instead of failing for
-   * want of a GPU.
-   */
+  /** Until the driver first answers, all its devices count as withheld, so that a GPU task waits instead of failing. */
   withheld(): readonly WithheldDevice[] {
     const held = this.held.list()
     if (!this.isProbing || this.lastState !== '' || held.some(({ uuid }) => uuid === this.everyDevice))
@@ -126,18 +123,18 @@ export class DeviceWatch {
     return [...held, { ...finding, sinceUnixMs: this.init.clock.wall(), processes: [] }]
   }
 
-  /** Probes the devices for a person, or before one is given out. After `timeoutMs` the older facts must do. */
+  /** Refreshes the device facts for a user's query or before a GPU is assigned. After `timeoutMs`, the previous facts are used. */
   async renew(timeoutMs: number): Promise<void> {
     const { driver, clock } = this.init
     if (driver.isThere && !this.isSilent) await this.probeUntil(clock.now() + timeoutMs, false)
   }
 
   /**
-   * Never rejects.
+   * Waits until the driver lists none of the processes. Never rejects.
    *
-   * @param processes of one execution, all of which have ended.
-   * @param by the time until which the proof must succeed; `undefined`: only `gpuReleaseMsMax` limits it.
-   * @returns whether the driver lists none of them, or there is no driver.
+   * @param processes the processes of one execution, all of which have ended.
+   * @param by the deadline; if `undefined`, only `gpuReleaseMsMax` applies.
+   * @returns true if the driver lists none of them, or there is no driver.
    */
   async prove(processes: readonly ProcessIdentity[], by: BootMs | undefined): Promise<boolean> {
     const { clock, driver } = this.init
@@ -202,13 +199,13 @@ export class DeviceWatch {
     else logger.warn({ state: sample.state, reason: sample.reason }, 'the GPU driver cannot be asked')
   }
 
-  /** The driver does not answer, so the execution may have used any device that was there. */
+  /** Findings for an unresponsive driver: they cover all known devices, because the execution may have used any of them. */
   private silence(): readonly Finding[] {
     const devices = this.known.length > 0 ? this.known : [this.everyDevice]
     return devices.map((uuid) => ({ uuid, reason: 'gpu_driver_silent', detail: 'no answer' }))
   }
 
-  /** Without an answer, the last findings count, or the fact that there was never an answer. */
+  /** The driver did not answer: withholds the devices of the last findings, or all devices if it never answered during this proof. */
   private unproven(seen: readonly Finding[] | undefined, processes: readonly ProcessIdentity[]): false {
     this.withhold(seen ?? this.silence(), processes)
     return false
@@ -239,7 +236,7 @@ export class DeviceWatch {
       this.withhold([{ uuid: this.everyDevice, reason: 'gpu_driver_updated', detail: sample.reason }], [])
   }
 
-  /** While the same devices sleep, the last probe result is still right. A device that has woken up is probed. */
+  /** Whether to skip a background probe. The last result stays valid while the same devices sleep; a device that wakes up is probed. */
   private letsSleep(): boolean {
     const { driver, clock } = this.init
     if (this.held.list().length > 0 || this.lastState !== 'ready' || driver.power === 'always-on')
@@ -256,7 +253,7 @@ export class DeviceWatch {
     driver.rest()
   }
 
-  /** A device that was unplugged is no longer listed, and nothing can hold it any more. */
+  /** Releases a withheld device that has no finding any more. That includes an unplugged device, which the driver no longer lists. */
   private judgeAgain(device: WithheldDevice, sample: Extract<DriverSample, { state: 'ready' }>): void {
     const findings = findingsOf(sample, device.processes, this.init.livesAs)
     const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === this.everyDevice)
@@ -265,10 +262,7 @@ export class DeviceWatch {
   }
 }
 
-/**
- * A device of a driver that never lists processes may be in use. A display server opens every GPU and still lets it
- * sleep.
- */
+/** Assumes use if the driver cannot list processes. Ignores desktop programs: a display server opens every GPU but lets it sleep. */
 function isUsed({ processes, graphics }: Device, desktopMib: number): boolean {
   if ('missing' in processes || 'missing' in graphics) return true
   return [...processes.value, ...graphics.value].some((one) => !isDesktop(one, graphics.value, desktopMib))

@@ -14,14 +14,12 @@ import type { DeviceProcess } from '../../gpu/index.ts'
 import { type GpuUser, isDesktop, isLarge, nameOf, type UserRules, usersOf } from './gpu-users.ts'
 import type { Gpu } from './inventory.ts'
 
-/** Three probes at the usual interval. */
+/** How long a device must be free of foreign use before it gets tasks again: three probes at the default interval. */
 export const QUIET_FOR_MS = 15_000
 
-/**
- * The driver's own part of the memory: a few hundred MiB on a desktop's GPU, up to 2 GiB on devices of 80 GiB and more.
- */
+/** The fraction of memory that the driver itself uses: a few hundred MiB on a desktop GPU, up to 2 GiB on devices of 80 GiB and more. */
 const DRIVERS_SHARE = 1 / 32
-/** Where the driver accounts for no program, the memory in use is that of a whole desktop: 2.8 GiB is usual under Windows. */
+/** Multiplier of `desktopMib` when the driver reports no per-process memory: a whole Windows desktop typically uses 2.8 GiB. */
 const PROGRAMS_OF_A_DESKTOP = 2
 
 interface Use {
@@ -40,7 +38,7 @@ export class ForeignUse {
     this.rules = rules
   }
 
-  /** @param isLeased whether a task has the device. If so, its use of memory says nothing about other programs. */
+  /** @param isLeased whether a task holds the device. If so, unattributed memory does not count as foreign use. */
   observe(gpus: readonly Gpu[], isLeased: (uuid: string) => boolean, now: BootMs): void {
     for (const gpu of gpus) {
       const use = this.useOf(gpu, isLeased(gpu.uuid))
@@ -50,7 +48,7 @@ export class ForeignUse {
     for (const [uuid, { seenAt }] of this.users) if (now - seenAt >= QUIET_FOR_MS) this.users.delete(uuid)
   }
 
-  /** For example `4242 blender`; `undefined`: only this node's tasks use the device. */
+  /** The foreign program on the device, such as `4242 blender`, or `undefined` if there is none. */
   of(uuid: string): string | undefined {
     const use = this.users.get(uuid)
     return (
@@ -58,7 +56,7 @@ export class ForeignUse {
     )
   }
 
-  /** Whether even the largest program of the owner on the device is smaller than a desktop may be. */
+  /** Whether the owner's largest program on the device uses no more than `desktopMib`. */
   isSmallOn(uuid: string): boolean {
     return this.users.get(uuid)?.isSmall === true
   }
@@ -92,10 +90,10 @@ export class ForeignUse {
 
 function hasUnlistedUser(gpu: Gpu, users: readonly GpuUser[], desktopMib: number): boolean {
   const { usedMib, memoryMib, isSystemMemory } = gpu
-  // Memory that the device shares with the system says nothing.
+  // With memory shared with the system, the amount in use does not show whether the GPU is used.
   if (isSystemMemory) return false
   const unmeasured = users.filter(({ process }) => process.usedBytes === undefined)
-  // All of the memory may belong to a known program whose share the driver does not tell.
+  // The memory may all belong to a listed program whose usage the driver does not report.
   if (unmeasured.some(({ kind }) => kind !== 'desktop')) return false
   const limitMib = Math.max(desktopMib, memoryMib * DRIVERS_SHARE)
   if (unmeasured.length === users.length)

@@ -34,9 +34,9 @@ const time = z.number().transform((value) => unixMs(value))
 
 export const healthEntrySchema = z.strictObject({
   uuid: z.string(),
-  /** The newest, in order. */
+  /** The most recent evidence, oldest first. */
   evidence: z.array(z.strictObject({ reason: z.enum(EVIDENCE), detail: z.string(), atUnixMs: time })),
-  /** Errors that were seen and no longer count. */
+  /** The count of uncorrected memory errors that were already seen. Only an increase is new evidence. */
   memoryErrors: z.number(),
   quarantinedUntil: time,
   probationUntil: time,
@@ -77,7 +77,7 @@ export class GpuHealth {
     )
   }
 
-  /** A killed task is still on the device. */
+  /** Records that the driver still lists a killed task on the device. */
   notTerminated(uuid: string, detail: string, now: UnixMs): void {
     const isRelapse = this.of(uuid, now) !== undefined
     this.add(uuid, { reason: 'gpu_not_quiet', detail, atUnixMs: now }, isRelapse)
@@ -112,7 +112,7 @@ export class GpuHealth {
     return true
   }
 
-  /** For the store, the newest evidence last. */
+  /** The entries to persist. The device with the newest evidence comes last. */
   list(): readonly Entry[] {
     return [...this.entries.values()]
   }
@@ -122,7 +122,7 @@ export class GpuHealth {
     const { uncorrected } = eccVolatile.value
     const seen = this.entries.get(uuid)?.memoryErrors ?? 0
     if (uncorrected === seen) return
-    // The count fell: the driver was loaded again and counts from 0.
+    // Only an increase is evidence. A lower count means that the driver was reloaded and counts from 0 again.
     if (uncorrected > seen) {
       const detail = `${uncorrected - seen} errors in its memory that could not be corrected`
       this.add(uuid, { reason: 'gpu_memory_errors', detail, atUnixMs: now })
@@ -153,7 +153,7 @@ export class GpuHealth {
     const entry = this.entryOf(uuid)
     const now = evidence.atUnixMs
     const current = this.of(uuid, now)
-    // More of the same during a quarantine is not a relapse.
+    // Only evidence during probation counts as a relapse; evidence during quarantine does not.
     const relapses = current === undefined ? 0 : entry.relapses + (current.state === 'probation' ? 1 : 0)
     const spanMs = this.spanMs * 2 ** Math.min(relapses, DOUBLINGS_MAX)
     const quarantinedUntil = isQuarantined ? unixMs(now + spanMs) : entry.quarantinedUntil

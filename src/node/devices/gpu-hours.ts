@@ -24,7 +24,7 @@ export class GpuHours {
   /** By uuid, and then by the number of the minute. */
   private readonly devices = new Map<string, Map<number, Sums>>()
 
-  /** @param now of a clock that never goes back. */
+  /** @param now a monotonic time. */
   observe(gpus: readonly Gpu[], now: number): void {
     const current = Math.floor(now / MINUTE_MS)
     for (const gpu of gpus) {
@@ -57,6 +57,6 @@ function add(sums: Sums, name: keyof GpuHour, value: number | undefined): void {
   sums.set(name, { sum: sum + value, probes: probes + 1 })
 }
 
-/** Rounded, because a picture needs no more. */
+/** Rounded, because a chart needs no more precision. */
 const meanOf = (sums: { readonly sum: number; readonly probes: number } | undefined): number | undefined =>
   sums && Math.round(sums.sum / sums.probes)

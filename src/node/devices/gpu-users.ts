@@ -1,13 +1,13 @@
 /**
- * Classifies the processes on a GPU. Tasks, model servers and the power management of a GPU all decide from this one rule, which
- * goes by descent and size. A name counts only if the owner has listed it in `gpu.ignorePrograms`.
+ * Classifies the processes on a GPU by their ancestry and memory use. Tasks, model servers and GPU power management all use this one
+ * rule. A process name matters only if the owner has listed it in `gpu.ignorePrograms`.
  */
 import { MiB } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import { type Gpu, processesOn } from './inventory.ts'
 
-/** `server`: a model server that unloads for a task. `desktop`: a program that shares the GPU with anybody. */
+/** `server`: a model server that unloads when a task needs the GPU. `desktop`: a small graphics program, which does not block tasks. */
 type UserKind = Exclude<ProcessOwner, 'foreign'> | 'server' | 'desktop' | 'ignored' | 'owner'
 
 export interface GpuUser {

@@ -1,7 +1,4 @@
-/**
- * The GPUs of the mesh for people: of other nodes as their records tell, of this node with everything that only it
- * knows.
- */
+/** Builds the user-facing GPU views: from the node record for other nodes, and with all local details for this node. */
 
 import { MiB } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
@@ -22,7 +19,7 @@ function viewOf(member: MemberView): NodeGpusView {
   const { nodeId, self, record } = member
   const gpus = gpusOfRecord(record ?? {})
   const others = Math.max(0, (record?.gpu_total_count ?? 0) - gpus.length)
-  // The readiness is that of NVIDIA's driver, which a machine with AMD's GPUs need not have.
+  // `gpu_readiness_ok` refers to NVIDIA's driver, which a machine with AMD GPUs need not have.
   const isExpected = !record?.amd_gpus?.length || Boolean(record.probe_failures?.length)
   return {
     nodeId,
@@ -45,7 +42,7 @@ const NOT_TOLD = {
   memoryMib: undefined,
 }
 
-/** Includes GPUs and facts that this node does not tell to the mesh. */
+/** Includes GPUs and facts that this node does not advertise to the mesh. */
 function ownView(member: MemberView, { gpus, sample, amdSample, others }: MachineFacts): NodeGpusView {
   const fact = (name: 'driverVersion' | 'cudaVersion'): string | undefined =>
     sample?.state === 'ready' && 'value' in sample[name] ? sample[name].value : undefined

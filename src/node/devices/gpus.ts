@@ -1,7 +1,7 @@
 /**
- * The GPUs of this machine, for tasks that need some, for the other nodes, and for people. Each probe of the driver
- * renews what is known (`observe`). A device that was given to a task counts as taken from that moment. Only `renewFor`
- * waits for the driver, so a device that hangs makes the facts older and delays no other caller.
+ * Tracks this machine's GPUs for task assignment, the node record and user views. Each driver probe updates the state (`observe`). A
+ * device counts as taken as soon as it is assigned. Only `renewFor` waits for the driver, so a hung device makes the state stale but
+ * delays no other caller.
  */
 
 import {
@@ -56,12 +56,12 @@ interface GpusInit {
   readonly ignoredPrograms: readonly string[]
   /** Whether the machine has an NVIDIA driver, which may not have answered yet. */
   readonly hasDriver: () => boolean
-  /** Whether integrated AMD GPUs are offered; `undefined`: only on a machine without a card. */
+  /** Whether integrated AMD GPUs are offered; `undefined`: only on a machine without a discrete GPU. */
   readonly offersIntegrated?: boolean | undefined
-  /** Asks the drivers, and settles when `observe` has its answer or the driver is too slow. */
+  /** Probes the drivers. Settles when `observe` has received the results, or on a timeout. */
   readonly renew: () => Promise<void>
   readonly quarantineMs: number
-  /** How long a task may continue beside the owner's programs; `undefined`: to its end. */
+  /** How long a task may keep a GPU that the owner's programs also use; `undefined`: until it finishes. */
   readonly yieldAfterMs: number | undefined
   /** Called when a store failed. */
   readonly failed: (thrown: unknown) => void
@@ -77,16 +77,16 @@ export class Gpus implements TaskDevices {
   private readonly health: GpuHealth
   private readonly foreign: ForeignUse
   private readonly samples: Partial<Record<GpuKind, DriverSample>> = {}
-  /** Devices of each driver's last probe that showed any. */
+  /** Per driver, the devices from its last answered probe. */
   private readonly probed: Record<GpuKind, readonly Gpu[]> = { nvidia: [], amd: [] }
-  /** Those of them that tasks may have. */
+  /** The subset of `probed` that tasks may use. */
   private found: readonly Gpu[] = []
   private offered: readonly OfferedGpu[] = []
   private others: readonly SystemGpu[] = []
   private onChange: () => void = () => undefined
   private onYield: (execution: ExecutionId) => void = () => undefined
 
-  /** Starts with the evidence that is on disk. */
+  /** Loads the saved health evidence from disk. */
   constructor(init: GpusInit) {
     this.init = init
     const entries = savedItems(init.meta, KEY, healthEntrySchema, 'health of a device', init.logger)
@@ -97,7 +97,7 @@ export class Gpus implements TaskDevices {
     })
   }
 
-  /** Searches once for GPUs that only the operating system knows. It lists them, but not their users. */
+  /** Scans once for GPUs that only the operating system lists. It reports no processes for them. */
   async start(root: string): Promise<void> {
     this.others = await findSystemGpus({ root })
     this.onChange()
@@ -113,20 +113,17 @@ export class Gpus implements TaskDevices {
     const spare = this.probed.amd
       .filter((gpu) => !this.found.includes(gpu))
       .map(({ uuid: id, name, memoryMib }): SystemGpu => ({ layer: 'integrated', id, name, memoryMib }))
-    // Devices that the driver lists are left out here.
+    // Omit NVIDIA devices found through `/proc` when the driver already lists them.
     const isOther = ({ layer }: SystemGpu): boolean => layer !== 'nvidia-proc' || sample?.state !== 'ready'
     return { gpus, sample, amdSample, others: [...others.filter(isOther), ...spare] }
   }
 
-  /** `handler` is called when the devices that can be had have changed. */
+  /** `handler` is called when the availability of a device changes. */
   onChanged(handler: () => void): void {
     this.onChange = handler
   }
 
-  /**
-   * `handler` is called with each execution that has to leave a device to the owner, again at each probe, until it has
-   * ended.
-   */
+  /** `handler` is called for each execution that must yield its GPU to the owner, at every probe until the execution ends. */
   onYielded(handler: (execution: ExecutionId) => void): void {
     this.onYield = handler
   }
@@ -147,7 +144,7 @@ export class Gpus implements TaskDevices {
     this.yieldDevices(now)
   }
 
-  /** A device was not given back after a task; `undefined`: a withheld device is free again. */
+  /** Called when a device is withheld, and with `undefined` when a withheld device is free again. */
   heldChanged(finding: Finding | undefined): void {
     if (finding?.reason === 'gpu_not_quiet') {
       this.health.notTerminated(finding.uuid, finding.detail, this.init.clock.wall())
@@ -210,7 +207,7 @@ export class Gpus implements TaskDevices {
     return this.probed.nvidia.length > 0 || (state === 'silent' && this.init.hasDriver())
   }
 
-  /** Placement prefers small GPUs, so it would give a task the integrated one while the card beside it is idle. */
+  /** The GPUs offered to tasks. By default omits an integrated GPU beside a discrete one, because placement would prefer the smaller GPU. */
   private forTasks(): readonly Gpu[] {
     const { nvidia, amd } = this.probed
     const isIntegrated = ({ facts }: Gpu): boolean => facts.amd?.isIntegrated === true
@@ -222,11 +219,7 @@ export class Gpus implements TaskDevices {
     return [...nvidia, ...amd.filter(isOffered)].slice(0, LIMITS.gpuDevicesMax)
   }
 
-  /**
-   * Ends quarantine and probation by order of the owner; without any, nothing happens.
-   * @param start the first characters of a uuid, as many as make it unique.
-   * @throws CodedError `input.invalid`
-   */
+  /** Ends a device's quarantine or probation, if any, at the owner's request. @param start a unique prefix of its uuid. @throws CodedError `input.invalid` */
   release(start: string): OfferedGpu {
     const [gpu, other] = this.found.filter(({ uuid }) => uuid.startsWith(start))
     if (gpu === undefined || other !== undefined)
@@ -250,7 +243,7 @@ export class Gpus implements TaskDevices {
       for (const { execution } of this.ledger.holdersOf(uuid)) this.onYield(execution)
   }
 
-  /** Judges the devices again, without a new poll. */
+  /** Recomputes the state of each device, without probing the driver. */
   refresh(): void {
     const { clock, ownerOf, withheld } = this.init
     const before = new Map(this.offered.map((gpu) => [gpu.uuid, gpu]))
@@ -272,10 +265,7 @@ export class Gpus implements TaskDevices {
     this.models?.changed()
   }
 
-  /**
-   * Reports when something begins or ceases to keep work from a device. Withheld devices are reported where they are
-   * found.
-   */
+  /** Records an event when foreign use or quarantine of a device begins or ends. `WithheldDevices` records its own events. */
   private report(before: OfferedGpu | undefined, now: OfferedGpu): void {
     const isBarred = (gpu: OfferedGpu | undefined): boolean =>
       gpu?.reason === 'gpu_foreign_use' || gpu?.state === 'quarantined'
@@ -308,7 +298,7 @@ class LastXids {
     }
   }
 
-  /** 0 when the device had none. */
+  /** The device's last Xid, or 0 if it had none. */
   of(uuid: string): number {
     return this.last.get(uuid) ?? 0
   }

@@ -1,7 +1,6 @@
 /**
- * The GPUs that a probe of the driver has found, as tasks can have them. A divided device (MIG) counts as its parts,
- * because CUDA sees the parts and not the whole. They are ordered by uuid, which does not change with a restart or
- * another slot.
+ * The assignable GPUs that a driver probe found. A MIG device is listed as its instances, because CUDA sees only those. GPUs are ordered
+ * by uuid, which is stable across restarts and slot changes.
  */
 import { type GpuKind, LIMITS, MiB } from '../../base/index.ts'
 import type { Device, DeviceProcess, DriverSample } from '../../gpu/index.ts'
@@ -11,7 +10,7 @@ export interface Gpu {
   readonly uuid: string
   readonly name: string
   readonly kind: GpuKind
-  /** The uuid of the whole device. Evidence against it counts for all of its parts. */
+  /** The uuid of the physical device. Its health evidence applies to all of its MIG instances. */
   readonly device: string
   readonly isPart: boolean
   readonly memoryMib: number
@@ -23,9 +22,9 @@ export interface Gpu {
   /** Processes with a compute context, and processes that draw. `undefined`: the driver never lists them. */
   readonly computing: readonly DeviceProcess[] | undefined
   readonly drawing: readonly DeviceProcess[] | undefined
-  /** Everything that the driver says of the whole device. */
+  /** Everything that the driver reports about the physical device. */
   readonly facts: Device
-  /** Why nothing can be said of the device now, or why no program of this account can use it. */
+  /** Why the device's state cannot be read, or why this account cannot access the device. */
   readonly problem: Extract<WithholdReason, 'gpu_lost' | 'gpu_unreadable'> | 'gpu_no_access' | undefined
 }
 
@@ -40,7 +39,7 @@ export function inventoryOf({ devices }: ReadySample): readonly Gpu[] {
     .slice(0, LIMITS.gpuDevicesMax)
 }
 
-/** Each process once, also if it both computes and draws. */
+/** Lists each process once, even if it has both a compute and a graphics context. */
 export const processesOn = ({ computing = [], drawing = [] }: Gpu): readonly DeviceProcess[] => [
   ...computing,
   ...drawing.filter((one) => !computing.some(({ pid }) => pid === one.pid)),
@@ -96,7 +95,7 @@ function memoryOf(memory: Device['memory']): Pick<Gpu, 'memoryMib' | 'usedMib' |
 }
 
 function problemOf(processes: Device['processes']): Gpu['problem'] {
-  // A driver that never lists processes says nothing against the device.
+  // A driver that does not support listing processes is not a fault of the device.
   if ('value' in processes || processes.missing === 'unsupported') return undefined
   return processes.missing === 'lost' ? 'gpu_lost' : 'gpu_unreadable'
 }
@@ -127,8 +126,8 @@ export type Variables = Readonly<Record<string, string>>
 const BY_BUS = 'PCI_BUS_ID'
 
 /**
- * The variables with which ROCm shows a command these AMD GPUs and no others. ROCm's runtime filters first, and HIP
- * numbers the rest from 0. Some frameworks refuse `ROCR_VISIBLE_DEVICES`, so other tasks do not get it.
+ * Environment variables that restrict a command to these AMD GPUs. ROCm's runtime filters first, and HIP numbers the rest from 0. Some
+ * frameworks reject `ROCR_VISIBLE_DEVICES`, so it is not set for tasks without an AMD GPU.
  */
 export function visibleAmdDevices(own: readonly Gpu[]): Variables {
   const [first, second] = own

@@ -15,14 +15,11 @@ import { recordedGpu } from './recorded-gpu.ts'
 
 type Capabilities = NodeRecord['capabilities']
 
-/**
- * Smaller changes of free memory do not matter to placement, but each change of the record travels through the whole
- * mesh.
- */
+/** Free memory is advertised in steps: smaller changes do not affect placement, but each record change is sent to the whole mesh. */
 const GPU_STEP_MIB = 256
 const MEMORY_STEP_MIB = 1024
 
-/** A small container would otherwise never have a whole step free. */
+/** Use a finer step on small machines and containers, whose free memory would otherwise always round down to 0. */
 const memoryStepMib = (): number =>
   usableMemoryBytes() / MiB > 4 * MEMORY_STEP_MIB ? MEMORY_STEP_MIB : GPU_STEP_MIB
 
@@ -31,7 +28,7 @@ export interface MachineFacts {
   /** The last answers of NVIDIA's and of AMD's driver. */
   readonly sample: DriverSample | undefined
   readonly amdSample?: DriverSample | undefined
-  /** Devices that no task can have. */
+  /** Devices that tasks cannot use. */
   readonly others: readonly SystemGpu[]
 }
 
@@ -51,7 +48,7 @@ export class MachineRecord {
   ): Omit<Partial<NodeRecord>, 'capabilities'> & { readonly capabilities: Capabilities } {
     const { config } = this
     const offered = config.advertiseGpu === false ? [] : found
-    // Older nodes and legacy clients take every GPU that they may use for one with CUDA.
+    // List AMD GPUs separately, because older nodes and legacy clients assume that every usable GPU supports CUDA.
     const gpus = offered.filter(({ kind }) => kind !== 'amd')
     const amd = offered.filter(({ kind }) => kind === 'amd')
     const memory_free_bytes = this.coarse('memory', availableMemoryBytes() / MiB, memoryStepMib()) * MiB
@@ -77,10 +74,7 @@ export class MachineRecord {
   private readonly freeMib = ({ uuid, freeMib, isSystemMemory }: OfferedGpu): number =>
     this.coarse(uuid, freeMib, isSystemMemory ? MEMORY_STEP_MIB : GPU_STEP_MIB)
 
-  /**
-   * Rounds down to whole steps. A value near the last one returns the last one, so that a value between two steps does
-   * not change the record again and again.
-   */
+  /** Rounds down to a multiple of `step`, with hysteresis, so that a value near a boundary does not keep changing the record. */
   private coarse(name: string, mib: number, step: number): number {
     const before = this.told.get(name)
     const isNear = before !== undefined && mib >= before - step / 4 && mib < before + 1.25 * step
@@ -110,7 +104,7 @@ function capabilitiesOf(gpus: readonly OfferedGpu[], others: readonly SystemGpu[
   return { ...metal, gpu_cuda: true, min_vram_mb: Math.max(...usable.map(({ memoryMib }) => memoryMib)) }
 }
 
-/** Whether the device itself is sound, and whether a task can have it now. */
+/** `isHealthy`: the device has no fault. `isAllocatable`: it can be assigned to a new task. */
 const isHealthy = ({ state }: OfferedGpu): boolean => state !== 'quarantined' && state !== 'withheld'
 const isAllocatable = ({ state }: OfferedGpu): boolean => state === 'free' || state === 'probation'
 
@@ -143,13 +137,13 @@ function driverFields(sample: DriverSample | undefined, now: UnixMs): Partial<No
   }
 }
 
-/** For people: the driver's own words, or what to do. */
+/** Human-readable: the driver's error message, or advice on what to do. */
 export const problemOf = (sample: Exclude<DriverSample, { state: 'ready' }>): string =>
   sample.state === 'outdated' ? 'restart this machine: its GPU driver was updated' : sample.reason
 
 const ARCH: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' }
 
-/** The names of systems that the legacy server knows, and `unknown` for all others. */
+/** This machine's target triple if the legacy server recognises it, otherwise `unknown-unknown-unknown`. */
 function hostTriple(): string {
   const known = ['x86_64-unknown-linux-gnu', 'aarch64-unknown-linux-gnu', 'aarch64-apple-darwin']
   const system = { linux: 'unknown-linux-gnu', darwin: 'apple-darwin' }[process.platform as string] ?? ''

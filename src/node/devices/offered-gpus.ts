@@ -1,8 +1,7 @@
 /**
- * Decides how much of each device a new task may have. When several things keep a device from tasks, the decisive one is reported.
- * Uncertainty about the device comes first, then evidence against it, then the task that has it, then the owner's
- * program. The task comes before the program, because the program may well belong to the task, for instance in a
- * container.
+ * Decides how much of each device a new task may use. If several things block a device, the first of these is reported: uncertainty about
+ * its state, health evidence, the task that holds it, the owner's program. The task ranks above the program, because the program may
+ * belong to the task, for instance in a container.
  */
 import type { GpuKind, Reason } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
@@ -20,7 +19,7 @@ export interface OfferedGpu extends Device {
   /** The device is `foreign` only because of a small program. */
   readonly isHolderSmall?: boolean
   readonly isSystemMemory: boolean
-  /** Everything that the driver says of the device, or of the device that this is a part of. */
+  /** Everything that the driver reports about the device, or about the parent device of a MIG instance. */
   readonly facts: Gpu['facts']
   /** Programs on the device, as far as the driver lists them. */
   readonly users: readonly DeviceProcess[]
@@ -28,11 +27,11 @@ export interface OfferedGpu extends Device {
   readonly evidence: readonly Evidence[]
 }
 
-/** The model servers of this machine that can leave a device. */
+/** The model servers on this machine that can be unloaded to free a GPU. */
 export interface ModelUse {
   isServer(process: DeviceProcess): boolean
   isServerTask(taskId: string): boolean
-  /** The server that has a model on the device, for people. */
+  /** The display name of the server that has a model loaded on the device. */
   holderOf(gpu: Gpu): string | undefined
   /** Called whenever the facts about the devices were renewed. */
   changed(): void
@@ -42,12 +41,12 @@ export interface ModelUse {
 interface GpuFacts {
   readonly ledger: DeviceLedger
   readonly withheld: readonly WithheldDevice[]
-  /** The driver does not answer, so the facts are old. */
+  /** Whether the driver is not answering, so that the probe result is stale. */
   readonly isSilent: (kind: GpuKind) => boolean
   readonly foreign: ForeignUse
   readonly models: ModelUse | undefined
   readonly ownerOf: (pid: number) => ProcessOwner
-  /** By the uuid of the whole device. */
+  /** Looks up health by the uuid of the physical device. */
   readonly healthOf: (
     device: string,
   ) => { readonly state: 'quarantined' | 'probation'; readonly evidence: readonly Evidence[] } | undefined
@@ -93,7 +92,7 @@ function verdictOn(gpu: Gpu, facts: GpuFacts): Verdict {
   if (health?.state === 'quarantined') return verdict('quarantined', health.evidence.at(-1)?.reason)
   const holders = facts.ledger.holdersOf(uuid)
   const tasks = holders.map(({ taskId }) => taskId).join(' ')
-  // With the owner's program beside the model, no task could have the device after the model has left.
+  // Report `gpu_serving` only if unloading the model would free the device, which is not so while an owner's program uses it.
   if (facts.models?.isServerTask(tasks) === true && facts.foreign.of(uuid) === undefined)
     return verdict('leased', 'gpu_serving', tasks)
   if (holders.some(({ isShared }) => !isShared)) return verdict('leased', 'gpu_leased', tasks)

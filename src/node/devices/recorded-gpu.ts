@@ -1,7 +1,4 @@
-/**
- * Translates a GPU into the form that its node writes into its record, and back into the form that people and placement
- * see.
- */
+/** Converts a GPU to its entry in the node record, and such an entry to the view for users and placement. */
 import { type GpuKind, LIMITS } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { GpuView } from '../control/views/gpu-view.ts'

@@ -33,7 +33,7 @@ export function systemMeter(
     if (at - last.at < SAMPLE_MS) return last
     const ticks = cpuTimes()
     const share = (ticks.busy - last.ticks.busy) / Math.max(1, ticks.all - last.ticks.all)
-    // Cores that the owner keeps back are the first that his programs use.
+    // Load is charged first to the cores that are not offered to tasks.
     const busyCores = share * cores - Math.max(0, cores - total.cores)
     last = { at, ticks, busyCores, isOnBattery: isOnBattery() }
     return last

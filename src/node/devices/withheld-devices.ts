@@ -12,7 +12,7 @@ import type { Finding, WithholdReason } from './device-findings.ts'
 
 const KEYS = { nvidia: 'withheld-devices', amd: 'withheld-amd-devices' } as const
 
-/** Stands for a uuid when the driver stopped answering before it had listed any device. */
+/** A placeholder uuid for all devices of a driver that stopped answering before it listed any. */
 export const EVERY_DEVICE_OF = { nvidia: 'every device', amd: 'every AMD device' } as const
 
 /** One entry for each device that a driver can list, and one for `EVERY_DEVICE_OF`. */
@@ -66,9 +66,8 @@ export class WithheldDevices {
   }
 
   /**
-   * The newest finding about a device counts, together with every process that was found on it. Devices beyond the
-   * limit are not added.
-   * @returns whether the device was not withheld before, or for another reason.
+   * Stores the newest finding about a device, and adds `processes` to those already recorded. Devices beyond the limit are not added.
+   * @returns true if the device is newly withheld or the reason has changed.
    */
   withhold({ uuid, reason, detail }: Finding, processes: readonly ProcessIdentity[]): boolean {
     const before = this.entries.get(uuid)
@@ -111,7 +110,7 @@ export class WithheldDevices {
   }
 }
 
-/** For the owner of this node. */
+/** The local view, which includes `detail`. */
 export const withheldView = ({ uuid, reason, detail, sinceUnixMs }: WithheldDevice): WithheldGpuView => ({
   uuid,
   reason,

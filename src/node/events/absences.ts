@@ -1,9 +1,9 @@
 /**
- * Notices that this machine slept or that this process stood still. The lost connections and ended leases that it finds
- * afterwards are not the fault of another node, and the owner is told so.
+ * Detects that this machine was suspended or this process stalled, so that the user learns that the resulting lost connections and
+ * expired leases are not another node's fault.
  *
- * A poll that comes too late shows both, because the boot clock counts suspended time. Every query polls first,
- * because after waking up the first lost connection may be noticed before the first timer runs.
+ * A late timer reveals both cases, because the boot clock counts suspended time. Every query also checks the clock, because after a
+ * resume a lost connection may be noticed before the timer fires.
  */
 
 import type { BootMs, Clock, NodeId } from '../../base/index.ts'
@@ -11,9 +11,9 @@ import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { EventSink } from './node-events.ts'
 
 const POLL_MS = 1000
-/** A busy machine is late by less, and no connection is lost in a shorter time. */
+/** The shortest gap that counts as an absence. Load alone delays timers by less, and a shorter gap breaks no connection. */
 const ABSENT_MS_MIN = 5000
-/** After this time the connections that died meanwhile are closed, and the workers have reported on their tasks. */
+/** How long after an absence failures are attributed to it. By then dead connections are closed and workers have reported on their tasks. */
 const EXPLAINS_MS = 30_000
 
 interface AbsencesInit {
@@ -44,12 +44,12 @@ export class Absences {
     this.cancelPolls = undefined
   }
 
-  /** The length of the absence that may explain current losses; `undefined`: there was none. */
+  /** The length of a recent suspend or stall that may explain current failures; `undefined` if there was none. */
   readonly recentMs = (): number | undefined => {
     const now = this.init.clock.now()
     const passedMs = now - this.polledAt
     this.polledAt = now
-    // There are no polls before the start and after the stop.
+    // A gap means nothing before `start` or after `stop`, when the timer is not running.
     if (this.cancelPolls !== undefined && passedMs >= ABSENT_MS_MIN) this.cameBack(Math.round(passedMs), now)
     return this.last !== undefined && now - this.last.endedAt <= EXPLAINS_MS ? this.last.ms : undefined
   }

@@ -1,6 +1,6 @@
 /**
- * Counts the events since the start of the node for `/metrics`. The event log forgets and leaves out events
- * of a busy mesh, so it cannot be counted afterwards. Each event costs one addition.
+ * Counts events since the node started, for `/metrics`. The counts cannot be derived from the event log, which drops old events and omits
+ * some under load. Each event costs one addition.
  */
 import { LIMITS, type WorkType, workTypeOf } from '../../base/index.ts'
 import { cancelLatencyMs, isFinal, type TaskChange, type TaskRecord } from '../../task/index.ts'
@@ -14,7 +14,7 @@ const CANCEL_BOUNDS = [0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30]
 interface EndedTasks {
   readonly result: string
   readonly reason: string
-  /** The node that had the task last. Empty when no node had it. */
+  /** The node of the task's last attempt. Empty if there was none. */
   readonly on: string
   count: number
 }
@@ -23,9 +23,9 @@ type TaskTime = 'wait' | 'run' | 'cancel'
 
 export class EventCounts {
   readonly leases = { granted: 0, revoked: 0, released: 0, expired: 0, forced: 0, unseen: 0 }
-  /** From the request of a task for its lease to the answer. */
+  /** The latency of a task's lease request. */
   readonly leaseGrant = new Histogram(GRANT_BOUNDS)
-  /** Tasks with more than one final result, of which there must be none. */
+  /** The number of tasks with more than one final result. It should always be 0. */
   doubledResults = 0
   private readonly ended = new Map<string, EndedTasks>()
   private readonly times = new Map<WorkType, Readonly<Record<TaskTime, Histogram>>>()
@@ -34,7 +34,7 @@ export class EventCounts {
     return [...this.ended.values()]
   }
 
-  /** How long tasks waited until they first ran, ran the last time, and took to end after a cancel. */
+  /** Per work type: the wait before the first start, the duration of the last run, and the time from a cancel to the end. */
   get taskTimes(): ReadonlyMap<WorkType, Readonly<Record<TaskTime, Histogram>>> {
     return this.times
   }
@@ -74,7 +74,7 @@ export class EventCounts {
   }
 }
 
-/** The wall clock may have been set back in between. */
+/** Clamps negative durations, which occur when the wall clock is set back. */
 function observeMs(histogram: Histogram, ms: number | undefined): void {
   if (ms !== undefined) histogram.observe(Math.max(0, ms) / 1000)
 }

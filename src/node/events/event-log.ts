@@ -28,12 +28,12 @@ import { fromJson } from '../transport/json.ts'
 import { EventCursor, EventRing } from './event-ring.ts'
 import type { EventSink, NewEvent } from './node-events.ts'
 
-/** Between two writes of a lane. A node that is killed under load may lose the events of this time. */
+/** Minimum time between two writes of a lane. A node that is killed under load may lose the events of this interval. */
 const WRITE_PAUSE_MS = 20
 
 /** The file of a lane: `LineRing`, or its replacement in a test. */
 export interface EventFile {
-  /** The lines that were there at the start, oldest first. */
+  /** The lines that the file held when it was opened, oldest first. */
   readonly found: readonly string[]
   append(lines: readonly string[]): Promise<void>
   close(): Promise<void>
@@ -55,7 +55,7 @@ interface EventLogInit {
 interface Lane {
   readonly ring: EventRing
   readonly file: EventFile
-  /** The position of the disk in the ring. */
+  /** The ring position up to which events have been written to disk. */
   written: number
   writing: Promise<void> | undefined
   isFailing: boolean
@@ -81,10 +81,7 @@ export class EventLog implements EventSink {
     this.sequence = Math.max(...this.lanes.map(({ ring }) => ring.newest?.sequence ?? 0))
   }
 
-  /**
-   * Opens the log over the files in `folder`. This does not fail: without its disk the log has the events since the
-   * start of the node.
-   */
+  /** Opens the log files in `folder`. Never fails: if the disk is unusable, the log holds only the events since the node started. */
   static async open(
     folder: string,
     { clock, logger }: Pick<EventLogInit, 'clock' | 'logger'>,
@@ -121,12 +118,12 @@ export class EventLog implements EventSink {
     for (const listener of this.listeners) listener(event)
   }
 
-  /** Calls `listener` within every later `record`, so it must be quick and must not throw. */
+  /** Registers a listener. `record` calls it synchronously, so it must be quick and must not throw. */
   listen(listener: (event: NodeEvent) => void): void {
     this.listeners.push(listener)
   }
 
-  /** The newest events that fit, in order. */
+  /** The newest events that match the query, oldest first. */
   query(query: EventQuery): readonly NodeEvent[] {
     const found = this.lanes
       .flatMap(({ ring }) => newest(ring, query))
@@ -135,9 +132,8 @@ export class EventLog implements EventSink {
   }
 
   /**
-   * Reports the same, and then every matching event when it happens. Settles after `signal` has aborted and all earlier
-   * events were reported. `report` settles when the reader is ready for the next event; the reader may miss some
-   * meanwhile, and is told so.
+   * Reports the result of `query`, and then each new matching event. Settles after `signal` has aborted and all earlier events were
+   * reported. `report` settles when the reader is ready for the next event; a slow reader gets a `missed` notice for overwritten events.
    */
   async follow(
     query: EventQuery,
@@ -238,10 +234,7 @@ function fits(event: NodeEvent, { kinds, node, sinceUnixMs }: EventQuery): boole
   )
 }
 
-/**
- * The same text as `toJson` makes. That function checks every field of every object for `undefined`; here only two can
- * be.
- */
+/** A faster equivalent of `toJson`, which checks every field for `undefined`. In an event, only `node` and `reason` can be undefined. */
 const lineOf = ({ node, reason, ...event }: NodeEvent): string =>
   JSON.stringify({ ...event, node: node ?? null, reason: reason ?? null })
 
@@ -256,8 +249,7 @@ function plain(detail: NonNullable<NewEvent['detail']>): NodeEvent['detail'] {
 const THERE = ['member:alive', 'member:renewed']
 const GONE = ['member:suspect', 'member:dead', 'member:left']
 
-/** Reads the log when it is first asked. */
-/** Membership forgets at a restart when it last saw each machine. The events of earlier runs still tell. */
+/** Looks up when a machine was last seen, from the event log, because membership loses that on restart. Reads the log on first use. */
 export function seenBefore(events: Pick<EventLog, 'query'>): (node: string) => number | undefined {
   let times: ReadonlyMap<string, number> | undefined
   return (node) => {

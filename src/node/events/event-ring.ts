@@ -56,7 +56,7 @@ export class EventCursor {
     return count
   }
 
-  /** Takes the next event. Call `missed` first, in the same turn, so that nothing is pushed between the two calls. */
+  /** Returns the next event. Call `missed` synchronously before it, so that no event is pushed between the two calls. */
   next(): NodeEvent | undefined {
     let taken: { place: { position: number }; event: NodeEvent } | undefined
     for (const place of this.places) {

@@ -1,6 +1,6 @@
 /**
- * Records what happens in the terms of the event log, with one method for each source. The names of peers are looked up
- * here only. A peer outside the roster is shown by its id.
+ * Translates changes in the node's components into event log entries, with one method per source. Peer ids are resolved to names only
+ * here; a peer outside the roster is shown by its id.
  */
 
 import type { AuthorityEvent, LegacyNode } from '../../authority/index.ts'
@@ -53,7 +53,7 @@ const TASK_STATES: Readonly<Record<TaskChange['state'], TypeOf<'task'>>> = {
   cancelled: 'task:cancelled',
 }
 
-/** The states of a task in which its run reaches another state of the legacy HTTP contract. */
+/** Maps task states to the run states of the legacy HTTP contract. Other task states leave the run state unchanged. */
 const RUN_STATES: Readonly<Partial<Record<TaskChange['state'], string>>> = {
   running: 'start',
   completed: 'complete',
@@ -72,7 +72,7 @@ interface AttemptAt {
 interface TookOver {
   readonly voters: readonly PeerId[]
   readonly silent: readonly PeerId[]
-  /** How long leases may still run that the new leader does not know. */
+  /** How long leases unknown to the new leader may remain valid. */
   readonly waitMs: number
 }
 
@@ -111,7 +111,7 @@ export class EventSources {
     })
   }
 
-  /** Call this whenever something may have changed; it records the changes. */
+  /** Records changes of the leader and the voters. Call it whenever the Raft status may have changed. */
   authorityObserved({ leader, term, committedConfiguration }: RaftStatus): void {
     if (leader !== this.leader) {
       const former = this.leader
@@ -127,7 +127,7 @@ export class EventSources {
           detail: { term, was },
         })
     }
-    // This is called for each entry. The same object means the same configuration.
+    // Fast path, because this runs for every log entry: the same object means the same configuration.
     if (committedConfiguration === this.configuration) return
     this.configuration = committedConfiguration
     const { voters, votersOutgoing, learners } = committedConfiguration
@@ -147,7 +147,7 @@ export class EventSources {
     })
   }
 
-  /** @param voters of the old log. @param silent machines that may still obey them. */
+  /** @param voters the voters of the old log. @param silent unreachable machines that may still follow those voters. */
   tookOver(peer: PeerId, about: TookOver): void {
     const { voters, silent, waitMs } = about
     const detail = { voters: this.names(voters), silent: this.names(silent), waitMs }
@@ -267,7 +267,7 @@ export class EventSources {
     })
   }
 
-  /** The submitter never fetched the result, and there is no space for more of them. */
+  /** Records that the worker dropped a result that the submitter never fetched, because it cannot store more results. */
   resultGivenUp(attempt: AttemptAt): void {
     this.atWorker('task:result_given_up', attempt)
   }
@@ -340,7 +340,7 @@ class LeaseTurnover {
     this.tell = tell
   }
 
-  /** @returns whether this lease is recorded by itself; otherwise it was counted. */
+  /** @returns true if the lease should get its own event, or false if it was added to this second's summary. */
   admits(what: keyof Turnover): boolean {
     const now = this.scheduler.now()
     if (now >= this.secondEndsAt && this.counted === NOTHING) {

@@ -8,11 +8,11 @@ export interface Sample {
   readonly value: number | Histogram | undefined
 }
 
-/** All series with one name. Their labels have to differ. */
+/** All series with one metric name. Each must have a distinct set of labels. */
 export interface Family {
   readonly name: string
   readonly type: 'gauge' | 'counter' | 'histogram'
-  /** One sentence for the person who searches for the name. */
+  /** The metric's one-sentence HELP text. */
   readonly help: string
   readonly samples: readonly Sample[]
 }
@@ -23,11 +23,11 @@ export const byOutcome = (label: string, all: Outcomes = new Map()): readonly Sa
     Object.entries(counts).map(([outcome, value]) => ({ labels: { [label]: name, outcome }, value })),
   )
 
-/** Counts values by size, as Prometheus reads them. A value costs one short search and two additions. */
+/** A Prometheus histogram. An observation costs one short search and two additions. */
 export class Histogram {
-  /** Upper bounds of the classes, which a value may reach. */
+  /** The inclusive upper bounds of the buckets. */
   readonly bounds: readonly number[]
-  /** One number for each bound, and one for everything above. */
+  /** One count per bucket, plus one for values above the last bound. */
   readonly counts: number[]
   sum = 0
 

@@ -13,10 +13,10 @@ import {
 } from '../../task/index.ts'
 import type { NewEvent } from './node-events.ts'
 
-/** The variable of a command that a rule has started. It names the rules that led to it, with spaces between them. */
+/** Environment variable set for a command that a rule started. It lists the rules that led to the command, separated by spaces. */
 export const CAUSED_BY_VARIABLE = 'POPULI_CAUSED_BY'
 
-/** The program without its folder, or the function. */
+/** The base name of the program, or the name of the function. */
 export function nameOfWork(work: Work): string {
   const name = 'command' in work ? basename(work.command.argv[0]) : work.function.name
   return name.slice(0, LIMITS.taskNameCharsMax)
@@ -25,13 +25,13 @@ export function nameOfWork(work: Work): string {
 export const causeOf = (work: Work | undefined): string | undefined =>
   work && commandOf(work)?.env[CAUSED_BY_VARIABLE]
 
-/** The number of a member of an array. */
+/** The task's index in its array, if it is an array member. */
 export function arrayIndexOf(work: Work | undefined): number | undefined {
   const index = Number.parseInt((work && commandOf(work)?.env['POPULI_ARRAY_INDEX']) ?? '', 10)
   return Number.isSafeInteger(index) ? index : undefined
 }
 
-/** The worker knows how long a task ran. A submitter that slept has seen its end too late. */
+/** Prefers the run time that the worker measured, because a submitter that was suspended learns of the end late. */
 export function taskFacts(record: TaskRecord, { state, atUnixMs }: TaskChange): NewEvent['detail'] {
   const { work, outcome, runs } = record
   const causedBy = causeOf(work)

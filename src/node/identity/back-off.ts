@@ -7,7 +7,7 @@ import type { IncomingMessage } from 'node:http'
 import { CodedError, type ErrorDetails, LIMITS, Random } from '../../base/index.ts'
 import { type Scheduler, SystemScheduler } from '../transport/ports.ts'
 
-/** Each pause is longer by a random part of up to a quarter, so that clients refused together do not return together. */
+/** Each delay gets up to 25 % of jitter, so that clients that were refused together do not retry together. */
 const JITTER_PART = 1 / 4
 
 export interface BackOff {
@@ -23,7 +23,7 @@ export const systemBackOff = (onWait?: BackOff['onWait']): BackOff => ({
   onWait,
 })
 
-/** Records in the details of an error that the server may answer later. */
+/** Returns error details with `retryAfterMs` for a 429 or 503 response, and no details for any other. */
 export function laterDetails(
   { statusCode, headers }: Pick<IncomingMessage, 'statusCode' | 'headers'>,
   nowUnixMs: number,
@@ -34,13 +34,13 @@ export function laterDetails(
   return { retryAfterMs: Number.isNaN(askedMs) ? 0 : Math.max(0, askedMs) }
 }
 
-/** The pause for which the server asked, 0 if it named none, and `undefined` if trying again changes nothing. */
+/** The delay that the server asked for, 0 if it named none, or `undefined` if the error is not retryable. */
 export function retryAfterOf(thrown: unknown): number | undefined {
   const asked = thrown instanceof CodedError ? thrown.details['retryAfterMs'] : undefined
   return typeof asked === 'number' ? asked : undefined
 }
 
-/** @throws what `attempt` throws, when trying again changes nothing or the next try would come too late. */
+/** @throws the error from `attempt`, if it is not retryable or the total wait would exceed `LIMITS.httpWaitMsMax`. */
 export async function withBackOff<Result>(
   attempt: () => Promise<Result>,
   { scheduler, random, onWait }: BackOff,

@@ -1,8 +1,7 @@
 /**
- * A credential states that one peer id belongs to the scope under one node id, with some role and for some time. It is signed
- * by the machine that admitted the peer, and names it (ADR 0048). A credential that names no issuer dates from the time when
- * the mesh had a shared root key, which signed it. The signature covers the bytes of the statement, so they are stored and
- * passed on unchanged and never encoded again.
+ * A credential states that a peer id belongs to the scope under a node id, with a role and for a limited time. It names its issuer, the
+ * machine that admitted the peer, which also signs it (ADR 0048). A credential without an issuer is a legacy one, signed by the mesh's
+ * shared root key. The signature covers the statement's exact bytes, so they are stored and forwarded unchanged and never re-encoded.
  */
 import { randomBytes } from 'node:crypto'
 import { z } from 'zod'
@@ -25,7 +24,7 @@ import { scopeIdOfRoot } from './scope.ts'
 import { publicKeyOfPeerId, SigningKey, verifySignature } from './signing-key.ts'
 
 const role = z.enum(['admin', 'worker', 'submitter', 'mesh'])
-/** `mesh` stands for all roles. Nodes of version 0.1 have no other. */
+/** `mesh` grants all roles, and is the only role in version 0.1. */
 type CredentialRole = z.output<typeof role>
 
 /** A date that `Date` can express. */
@@ -37,11 +36,11 @@ const statement = z.object({
   peerId: z.string().transform(peerId),
   nodeId: z.string().transform(nodeId),
   roles: z.array(role).min(1).max(role.options.length),
-  /** 128 random bits in hex. A revocation names them. */
+  /** 128 random bits in hex, by which a revocation identifies the credential. */
   serial: z.string().regex(/^[0-9a-f]{32}$/),
   notBeforeUnixMs: unixMsSchema,
   notAfterUnixMs: unixMsSchema,
-  /** The machine that has signed it. Absent: the root key has. */
+  /** The machine that signed the credential. Absent if the root key signed it. */
   issuer: z.string().transform(peerId).optional(),
 })
 export type Credential = z.output<typeof statement>
@@ -53,9 +52,9 @@ interface CredentialFields {
   readonly peerId: PeerId
   readonly nodeId: NodeId
   readonly roles: readonly CredentialRole[]
-  /** The wall clock of the issuer. The credential counts from a day earlier, for machines whose clock is behind. */
+  /** The issuer's wall clock. Validity starts a day earlier, to allow for machines whose clock is behind. */
   readonly nowUnixMs: number
-  /** How long the peer belongs to the mesh. Without it, the credential lasts as long as a machine. */
+  /** How long the peer belongs to the mesh. Defaults to `LIMITS.credentialValidityMs`, which covers a machine's lifetime. */
   readonly forMs?: number | undefined
 }
 
@@ -69,7 +68,7 @@ interface Issuer {
 /** A statement has about 300 bytes. */
 const STATEMENT_BYTES_MAX = 1024
 
-/** @param by the root key, as long as the mesh has one. */
+/** @param by the admitting machine, or the root key while the mesh still has one. */
 export function issueCredential(by: SigningKey | Issuer, fields: CredentialFields): SignedCredential {
   const { nowUnixMs, forMs = LIMITS.credentialValidityMs } = fields
   const isRoot = by instanceof SigningKey
@@ -90,8 +89,8 @@ export function issueCredential(by: SigningKey | Issuer, fields: CredentialField
 }
 
 /**
- * Checks that the credential was signed by the machine that it names, or else by the root key, and returns its statement.
- * Whether that machine may admit others, and whether the time of the credential has ended, is left to the caller.
+ * Verifies that the credential was signed by its issuer, or by the root key if it names none, and returns its statement. The caller must
+ * check that the issuer may admit machines and that the credential has not expired.
  * @throws CodedError `credential.invalid`
  */
 export function readCredential(
@@ -113,10 +112,7 @@ export function readCredential(
   return read
 }
 
-/**
- * Like `readCredential`, and checks that the credential counts now.
- * @throws CodedError `credential.invalid`; `credential.clocks_apart` when it does not count yet
- */
+/** Like `readCredential`, but also checks the validity period. @throws CodedError `credential.invalid`; `credential.clocks_apart` if it is not valid yet */
 export function verifyCredential(
   rootPublicKey: Uint8Array,
   scopeId: ScopeId,
@@ -133,13 +129,13 @@ export function verifyCredential(
   return credential
 }
 
-/** When the holder's time in the mesh ends; `undefined` when the invite set no end. */
+/** When the holder's membership expires; `undefined` if the invite set no limit. */
 export function endOfCredential({ notBeforeUnixMs, notAfterUnixMs }: Credential): UnixMs | undefined {
   const isUsual = notAfterUnixMs - notBeforeUnixMs > LIMITS.credentialValidityMs
   return isUsual ? undefined : unixMs(notAfterUnixMs)
 }
 
-/** The role that the mesh gives to the holder. A credential that names both lesser roles counts as a worker's. */
+/** The holder's effective role. A credential with both `worker` and `submitter` counts as `worker`. */
 export function roleOfCredential({ roles }: Pick<Credential, 'roles'>): Role {
   if (roles.includes('admin') || roles.includes('mesh')) return 'admin'
   return roles.includes('worker') ? 'worker' : 'submitter'
@@ -158,7 +154,7 @@ function invalid(peer: string, reason: string): CodedError {
   return new CodedError('credential.invalid', { peer, reason })
 }
 
-/** @param issuedUnixMs the least that the issuer's clock showed when this machine's clock showed `nowUnixMs`. */
+/** @param issuedUnixMs a lower bound for the issuer's clock at the moment when this machine's clock showed `nowUnixMs`. */
 function clocksApart(nowUnixMs: number, issuedUnixMs: number): CodedError {
   const hours = Math.round((issuedUnixMs - nowUnixMs) / 3_600_000)
   return new CodedError('credential.clocks_apart', {

@@ -1,13 +1,10 @@
 /**
- * The answer of the mesh to a request for enrolment: the credential and the roster, bound to one request, signed by the
- * machine that made the invite, and encrypted.
+ * The answer to an enrolment request: the credential and the roster, bound to one request, signed by the inviting machine, and encrypted.
  *
- * The signature proves to the new machine that the machine answers whose key its invite pins, or that a holder of the root
- * key does if the invite is of that kind. The new machine adopts the roster of the answer, so the members do not have to
- * prove anything else to it. The answer contains the hash of the
- * request (nonce, peer id, name), so that an older answer, or one for another peer, is worth nothing. It is encrypted
- * with a key that only the two ends of the invite can compute: the roster holds names and addresses, which are for
- * invited peers only (promise P6), and anybody on a LAN can read HTTP.
+ * The signature proves that the answer comes from the holder of the key that the invite pins: the inviting machine's key or the root key.
+ * The new machine adopts the roster in the answer, so the other nodes need to prove nothing else to it. The answer contains the hash of
+ * the request (nonce, peer id, name), so an older answer, or one for another peer, cannot be replayed. It is encrypted with a key derived
+ * from the invite, because the roster's names and addresses are for invited peers only (promise P6) and anybody on a LAN can read HTTP.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { z } from 'zod'
@@ -42,8 +39,8 @@ const IV_BYTES = 12
 const TAG_BYTES = 16
 
 /**
- * Entries that are not valid now are left out, because the new machine would refuse the whole answer because of them.
- * Addresses help it to find its first peers; the first `LIMITS.addressesMax` of each peer are sent.
+ * Omits roster entries that are not currently valid, because the new machine would reject the whole answer. The first
+ * `LIMITS.addressesMax` addresses of each peer are sent, so that the new machine can dial its first peers.
  */
 export function createEnrolAnswer(init: {
   readonly record: Pick<InviteRecord, 'derivedKey'>
@@ -89,7 +86,7 @@ export interface Enrolled {
 }
 
 /**
- * Checks the whole answer, including the own credential and each one of the roster.
+ * Verifies the whole answer, including this machine's credential and every credential in the roster.
  * @param url the source of the answer, for the error.
  * @throws CodedError `enrol.wrong_root`, `enrol.answer_invalid`, `enrol.other_node_id`
  */

@@ -30,7 +30,7 @@ const ENROL_BOUNDS: Bounds = {
   answerBytesMax: LIMITS.enrolAnswerBytesMax,
 }
 
-/** A façade, and the way to it. */
+/** The URL of a façade and the proxy, if any, through which to reach it. */
 export interface Target {
   readonly url: string
   readonly proxy: ProxyRoute
@@ -38,7 +38,7 @@ export interface Target {
 
 const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, '')
 
-/** The ways to a façade, the likeliest first. */
+/** The routes to a façade (direct or proxied), the most promising first. */
 export const targetsAt = (url: string, proxy: ProxyRoute): readonly Target[] =>
   routesTo(hostOf(new URL(url)), proxy).map((route) => ({ url, proxy: route }))
 
@@ -105,7 +105,7 @@ async function send(
     headers: { 'content-type': 'application/json', connection: 'close' },
     ...(socket && { createConnection: () => (isSecure ? secured(socket) : socket) }),
   })
-  // After the answer has begun, its stream reports the failure.
+  // Once the response has begun, errors are reported by the response stream.
   call.on('error', () => undefined).end(body)
   const [response] = await once(call, 'response')
   return response
@@ -143,7 +143,7 @@ const WORDS: Readonly<Record<string, string>> = {
   ENOTFOUND: 'no machine has this name',
 }
 
-/** The reason why there is no answer, in words if possible. */
+/** Describes a connection failure, in plain words if the error code is a known one. */
 function causeOf(cause: unknown): string {
   if (cause instanceof CodedError) return cause.message
   if (!(cause instanceof Error && 'code' in cause)) return 'the connection failed'

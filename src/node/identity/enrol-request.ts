@@ -35,13 +35,13 @@ export function createEnrolRequest(
 }
 
 /**
- * Whether a request may use up the invite; changes nothing. The proof is checked first, so that only a machine that
- * knows the secret learns whether the invite was used or has expired. The peer that used the invite may ask again, also
- * later, because it may have lost the first answer. If two peers compete, the authority decides.
+ * Checks that a request may consume the invite, without side effects. The proof is checked first, so that only a machine that knows the
+ * secret learns whether the invite was used or has expired. The peer that used the invite may retry, even after expiry, because it may
+ * have lost the first answer. If two peers compete, the authority decides.
  *
  * @param record the authority's record of `request.inviteId`; `undefined` when it has none.
- * @throws CodedError `enrol.wrong_scope`, `enrol.invite_unknown`, `enrol.wrong_proof`, `enrol.key_not_held`,
- * `enrol.invite_used`, `enrol.invite_expired`
+ * @throws CodedError `enrol.wrong_scope`, `enrol.invite_unknown`, `enrol.wrong_proof`, `enrol.key_not_held`, `enrol.invite_used`,
+ * `enrol.invite_expired`
  */
 export function verifyEnrolRequest(
   record: InviteRecord | undefined,

@@ -1,7 +1,7 @@
 /**
- * `identity.cbor` says to which scope this folder belongs, and as which node. It is written last and once. Without it,
- * `init` or `join` was interrupted, and the keys beside it have never been used. With it, everything else is in place.
- * It contains the roster from the day of enrolment, for the first dials; the authority's copy replaces it.
+ * `identity.cbor` records the scope and node that a data directory belongs to. It is written once, after all other files. If it is
+ * missing, `init` or `join` was interrupted and the key files have never been used. It also holds the roster as of enrolment, which is
+ * used for the first dials until the authority's copy replaces it.
  */
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
@@ -57,9 +57,9 @@ const body = z.object({
 const identityPath = (dataDir: string): string => join(dataDir, 'identity.cbor')
 
 /**
- * @throws CodedError `store.absent` when the folder belongs to no scope (yet), `store.corrupt` when its files do not
- *   fit each other, `store.version`, `store.not_private`, `store.unreadable`, `node.ended` when the
- *   time of this machine in the mesh is over, `credential.invalid`.
+ * @throws CodedError `store.absent` when the folder belongs to no scope (yet), `store.corrupt` when its files are inconsistent,
+ * `store.version`, `store.not_private`, `store.unreadable`, `node.ended` when this machine's membership has expired,
+ * `credential.invalid`.
  */
 export async function loadIdentity(dataDir: string, nowUnixMs: number): Promise<Identity> {
   const path = identityPath(dataDir)
@@ -87,7 +87,7 @@ export async function loadIdentity(dataDir: string, nowUnixMs: number): Promise<
   return { scopeId, rootPublicKey, nodeId, peerId, key, rootKey, credential, signedCredential, roster }
 }
 
-/** @throws CodedError `store.exists` when the folder belongs to a scope; every damage that `loadIdentity` finds. */
+/** @throws CodedError `store.exists` when the folder belongs to a scope; any error of `loadIdentity` except `store.absent`. */
 export async function refuseIfEnrolled(dataDir: string, nowUnixMs: number): Promise<void> {
   let identity: Identity
   try {
@@ -100,8 +100,8 @@ export async function refuseIfEnrolled(dataDir: string, nowUnixMs: number): Prom
 }
 
 /**
- * Makes the folder belong to the scope, for good.
- * @throws CodedError `store.exists` when another process was faster, `store.write_failed`
+ * Writes the identity file, which binds the folder to the scope permanently.
+ * @throws CodedError `store.exists` when another process wrote it first, `store.write_failed`
  */
 export async function commitIdentity(dataDir: string, identity: Identity, nowUnixMs: number): Promise<void> {
   const bytes = encode({

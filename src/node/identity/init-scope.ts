@@ -9,8 +9,8 @@ import { scopeIdOfRoot } from './scope.ts'
 import { peerIdOfPublicKey } from './signing-key.ts'
 
 /**
- * Prepares the rest of the folder (the stores) for the identity that is about to be committed. It replaces what an
- * interrupted attempt left there, because until the commit the folder belongs to no scope.
+ * Initialises the stores for the identity that is about to be committed. Overwrites the leftovers of an interrupted attempt, which is
+ * safe because the folder belongs to no scope until the commit.
  */
 export type Prepare = (identity: Identity) => Promise<void>
 

@@ -34,16 +34,16 @@ import {
 } from '../../contract/index.ts'
 import { base32, rootFingerprintOf, scopeIdOfFingerprint } from './scope.ts'
 
-/** The settings that `populi invite --like` hands on. They give no rights, so they travel in the text of the invite. */
+/** The settings that `populi invite --like` copies to the new machine. They grant no rights, so the invite text can carry them. */
 export const traitsSchema = z.object({
   labels: z.array(z.string().max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly(),
-  /** The successor of a machine on its way out is not `legacy` itself. */
+  /** `legacy` is not copied: the replacement for a machine that is being phased out is not legacy itself. */
   fleetRole: z.enum(['production', 'workstation']).optional().catch(undefined),
 })
 export type Traits = z.output<typeof traitsSchema>
 
 const PREFIX = /^populi(\d{1,4})\./
-/** For a mesh with a root key, and for one in which each machine admits others with its own key. */
+/** Format 1 is for a mesh with a root key, format 2 for a mesh in which each machine admits others with its own key. */
 const FORMATS = ['1', '2'] as const
 type Format = (typeof FORMATS)[number]
 const ID_BYTES = 16
@@ -55,7 +55,7 @@ export interface Invite {
   readonly scopeId: ScopeId
   /** SHA-256 of the root public key. */
   readonly rootFingerprint: Uint8Array
-  /** The public key of the machine that admits the new one. Absent: the root key does. */
+  /** The public key of the admitting machine. Absent if the root key is used instead. */
   readonly hostKey?: Uint8Array
   readonly traits?: Traits
   readonly inviteId: InviteId
@@ -71,16 +71,16 @@ export interface InviteRecord {
   readonly expiresUnixMs: number
   /** The peer that used the invite. */
   readonly usedBy?: string | undefined
-  /** As what it admits a machine, and for how long. Absent: the root key admits the machine. */
+  /** The role and membership duration that the invite grants. Absent if the machine is admitted with the root key. */
   readonly admits?: { readonly role: Role; readonly forMs?: number | undefined } | undefined
-  /** The machine that made it. Present together with `admits`. */
+  /** The machine that created the invite. Set if and only if `admits` is. */
   readonly by?: string | undefined
 }
 
 interface CreatedInvite {
   /** The string for `populi join`. It is a secret: shown once, never logged. */
   readonly text: string
-  /** The URLs in the invite: the first `LIMITS.inviteUrlsMax` of the given ones. */
+  /** The URLs in the invite, truncated to `LIMITS.inviteUrlsMax`. */
   readonly urls: readonly string[]
   readonly record: InviteRecord
 }
@@ -167,7 +167,7 @@ function pack(format: Format, content: Content): string {
   return `populi${format}.${toBase64url(Buffer.concat([body, checksum(format, body)]))}`
 }
 
-/** The sentence around an invite can mention the form `populi1.…` itself, so the error is about the last candidate. */
+/** Reports the error of the last candidate, because the text around an invite may itself mention the form `populi1.…`. */
 function firstContent(text: string): Content {
   if (text.trim() === '') throw malformed('it is empty')
   if (text.length > LIMITS.inviteTextCharsMax)

@@ -29,13 +29,13 @@ import { ensurePrivateFolder } from './private-file.ts'
 export async function joinScope(options: {
   readonly dataDir: string
   readonly inviteText: string
-  /** Default: from the host name, with a number when another machine has it. */
+  /** Default: derived from the host name, with a numeric suffix if that name is taken. */
   readonly nodeId?: string | undefined
   /** Multiaddrs at which this node will listen, as far as they are known. */
   readonly addresses: readonly string[]
   readonly clock: Clock
   readonly signal?: AbortSignal | undefined
-  /** How to wait while the mesh cannot answer. */
+  /** The retry back-off while the mesh is unavailable. */
   readonly backOff?: BackOff
   readonly prepare: Prepare
   /** The URL of a SOCKS5 proxy. */
@@ -71,7 +71,7 @@ export async function joinScope(options: {
   const { peerId, nodeId } = enrolled.credential
   const { scopeId } = invite
   const identity = { ...enrolled, scopeId, nodeId, peerId, key, rootKey: undefined }
-  // Another `join` in this folder may have finished while the mesh was answering, and `prepare` replaces what it finds.
+  // Check again: a concurrent `join` in this folder may have finished meanwhile, and `prepare` would overwrite its stores.
   await refuseIfEnrolled(dataDir, clock.wall())
   await options.prepare(identity)
   await commitIdentity(dataDir, identity, clock.wall())
@@ -84,7 +84,7 @@ async function refuseIfInitUnfinished(dataDir: string): Promise<void> {
   if (rootKey !== undefined) throw new CodedError('store.unfinished_init', { path: dataDir })
 }
 
-/** A node id has at most 63 characters. The rest is for the number. */
+/** A node id has at most 63 characters; this leaves space for the numeric suffix. */
 const KEPT_CHARS = 60
 
 /**
@@ -109,12 +109,12 @@ async function withFreeName<Result>(name: NodeId, join: (name: NodeId) => Promis
 }
 
 /**
- * Tries the URLs of an invite at the same time; the first success ends all tries. A failure of one URL does not, not
- * even a refusal, because the machine at that address may no longer belong to the mesh. The same request may reach the
- * mesh twice: the same peer gets the same answer, and the invite is used up once.
+ * Tries the URLs of an invite concurrently; the first success cancels the other attempts. A failure does not, not even a refusal, because
+ * the machine at that address may no longer belong to the mesh. The request may reach the mesh twice, which is harmless: the same peer
+ * gets the same answer, and the invite is consumed once.
  *
- * When all fail, the caller gets the most helpful error: a refusal first, because it says what to do, then "try again
- * later". That an address did not answer matters only when none did.
+ * When all attempts fail, the most helpful error is thrown: a refusal first, because it says what to do, then "try again later".
+ * Unreachable addresses are reported only if no address answered.
  *
  * @throws CodedError `operation.cancelled`, or as above; `enrol.unreachable` when no address answered.
  */
@@ -150,11 +150,11 @@ function mostHelpful(
   )
 }
 
-/** The shortest pause for which one of the servers has asked. */
+/** The shortest retry delay that any server requested. */
 function soonest(failures: readonly CodedError[]): ErrorDetails {
   const asked = failures.flatMap((failure) => retryAfterOf(failure) ?? [])
   return asked.length === 0 ? {} : { retryAfterMs: Math.min(...asked) }
 }
 
-/** Exit code 4 in the registry means a refusal: asking again changes nothing. */
+/** Exit code 4 in the error registry means a refusal, so retrying is pointless. */
 const isRefusal = (failure: CodedError): boolean => failure.exitCode === 4

@@ -30,7 +30,7 @@ export async function loadOrCreateKey(path: string): Promise<SigningKey> {
   if (existing !== undefined) return existing
   const created = SigningKey.generate()
   if (await createPrivateFile(path, created.exportSeed())) return created
-  // Another process was faster, so its key counts.
+  // Another process created the file first, so use that key.
   return loadOrCreateKey(path)
 }
 

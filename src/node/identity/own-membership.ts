@@ -1,4 +1,4 @@
-/** Tells to which mesh a data directory belongs. It does not open the store, whose lock a starting node needs. */
+/** Reads which mesh a data directory belongs to. Does not open the store, because a starting node needs the store's lock. */
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -24,7 +24,7 @@ export interface OwnMembership {
   readonly peerId: PeerId
   /** The rights of the machine in the mesh. */
   readonly role: Role
-  /** Until when it belongs to the mesh, if the invite has set an end. */
+  /** When the membership expires, if the invite limited its duration. */
   readonly untilUnixMs?: UnixMs
   readonly dataDir: string
 }
@@ -49,17 +49,17 @@ export async function readMembership(
 
 const leftPath = (dataDir: string): string => join(dataDir, 'left')
 
-/** Lets `readMembership` know what the orders in the store say. */
+/** Writes a marker file, so that `readMembership` can see that this node has left without reading the admin orders in the store. */
 export function markAsLeft(dataDir: string): void {
   try {
     writeFileSync(leftPath(dataDir), '', { mode: 0o600 })
   } catch {
-    // Only advice depends on the mark. The orders keep the node from starting.
+    // The marker only affects hints to the user. The stored admin orders are what keeps the node from starting.
   }
 }
 
 /**
- * Checks that an invite leads to nothing but the membership that the folder has. The invite is not used up.
+ * Checks that an invite is for the mesh that the folder already belongs to, without consuming the invite.
  * @throws CodedError `enrol.invite_malformed`; `store.exists` for another mesh; `enrol.expelled`
  */
 export async function checkOwnInvite(dataDir: string, text: string, proxy?: string): Promise<void> {
@@ -73,8 +73,8 @@ export async function checkOwnInvite(dataDir: string, text: string, proxy?: stri
 }
 
 /**
- * Nobody talks to an expelled machine, so it cannot know that. The mesh says it before it checks the secret of an invite, and a
- * request without the secret changes nothing.
+ * Peers do not talk to an expelled machine, so it has to ask. The mesh reports an expulsion before it checks the invite's secret, so a
+ * request without the secret finds out with no side effects.
  */
 async function isExpelled(
   { key, nodeId }: Identity,
@@ -92,7 +92,7 @@ async function isExpelled(
         return thrown.code === 'enrol.expelled'
       },
     )
-  // A member starts also while the machine that made the invite is off.
+  // An enrolled node must be able to start while the inviting machine is offline.
   return Promise.any(invite.urls.flatMap((url) => targetsAt(url, proxy)).map(ask))
     .catch(() => false)
     .finally(() => others.abort())

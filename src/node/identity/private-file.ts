@@ -99,7 +99,7 @@ async function linkUnlessTaken(draft: string, path: string): Promise<boolean> {
   }
 }
 
-/** Makes the new name itself durable. */
+/** Fsyncs a directory, so that changes to its entries are durable. */
 export async function syncFolder(path: string): Promise<void> {
   const folder = await open(path, constants.O_RDONLY)
   try {
@@ -118,7 +118,7 @@ function writeFailed(path: string, cause: unknown): CodedError {
   return new CodedError('store.write_failed', { path, reason: systemCode(cause) }, { cause })
 }
 
-/** `ENOENT` and the like, because the message of a system error repeats the path. */
+/** Returns only the code, such as `ENOENT`, because the message of a system error repeats the path. */
 function systemCode(cause: unknown): string {
   return cause instanceof Error && 'code' in cause ? String(cause.code) : String(cause)
 }

@@ -1,7 +1,4 @@
-/**
- * Signs node records, admin orders and schedules and checks their signatures, because other nodes than their authors pass them on: see
- * `membership/signed-record.ts`.
- */
+/** Signs and verifies node records, admin orders and schedules, which are relayed by other nodes: see `membership/signed-record.ts`. */
 import type { PeerId } from '../../base/index.ts'
 import { publicKeyOfPeerId, type SigningKey, verifySignature } from './signing-key.ts'
 

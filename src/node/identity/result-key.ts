@@ -4,7 +4,7 @@
  */
 import { createHmac, createPrivateKey, createPublicKey, type KeyObject, sign } from 'node:crypto'
 
-/** DER of an Ed25519 key up to the raw bytes (RFC 8410). */
+/** The DER prefix that precedes the raw bytes of an Ed25519 key (RFC 8410). */
 const PKCS8_HEAD = Buffer.from('302e020100300506032b657004220420', 'hex')
 const PUBLIC_KEY_BYTES = 32
 

@@ -5,7 +5,7 @@ const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567'
 /** With 128 bits of the hash nobody can find a second root key with the same scope id. */
 const SCOPE_ID_BYTES = 16
 
-/** SHA-256 of the root public key. With it the new machine recognises the root key before it has seen it. */
+/** SHA-256 of the root public key. The invite carries it, so that a new machine can verify the root key that it receives. */
 export function rootFingerprintOf(rootPublicKey: Uint8Array): Uint8Array {
   return Uint8Array.from(createHash('sha256').update(rootPublicKey).digest())
 }

@@ -22,14 +22,14 @@ const TAG_BYTES = 16
 const IV = new Uint8Array(12)
 
 interface SealedRootKey {
-  /** The sender's public key of the agreement, 32 bytes. */
+  /** The sender's X25519 public key, 32 bytes. */
   readonly sender: Uint8Array
   readonly box: Uint8Array
 }
 
 /** One request for the root key. */
 export class RootKeyRequest {
-  /** 32 bytes, for the node that has the root key. */
+  /** 32 bytes, sent to the node that holds the root key. */
   readonly publicKey: Uint8Array
   readonly #privateKey: KeyObject
 

@@ -19,10 +19,9 @@ import { assert, type PeerId, peerId } from '../../base/index.ts'
 export const SEED_BYTES = 32
 export const PUBLIC_KEY_BYTES = 32
 
-/** The purpose that a signature is made for. */
 type Purpose = 'credential' | 'enrol-request' | 'enrol-answer' | 'node-record' | 'admin-order' | 'schedule'
 
-/** DER of an Ed25519 key up to the raw bytes (RFC 8410): node:crypto takes no raw keys. */
+/** The DER prefixes that precede the raw bytes of an Ed25519 key (RFC 8410): node:crypto does not accept raw keys. */
 const PKCS8_HEAD = Buffer.from('302e020100300506032b657004220420', 'hex')
 const SPKI_HEAD = Buffer.from('302a300506032b6570032100', 'hex')
 

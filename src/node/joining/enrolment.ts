@@ -1,8 +1,7 @@
 /**
- * Invites and enrolment, at an admin. Each one admits machines with its own key, or with the root key as long as machines of
- * version 0.1 belong to the mesh (ADR 0048). Proofs and signatures are made here. An entry of the
- * authority's log decides whether the invite is unused and valid, and whether the name is free. See
- * docs/decisions/0005-enrolment.md.
+ * The admin side of invites and enrolment. Each admin admits machines with its own key, or with the root key while the mesh has machines
+ * of version 0.1 (ADR 0048). Proofs and signatures are handled here. An entry in the authority's log decides whether the invite is unused
+ * and valid, and whether the name is free. See docs/decisions/0005-enrolment.md.
  */
 
 import { decodeRosterEntry, type RosterEntry } from '../../authority/index.ts'
@@ -42,7 +41,7 @@ const COMMIT_DEADLINE_MS = 5000
 
 interface EnrolmentInit {
   readonly identity: Identity
-  /** The root key, at a node that has it. */
+  /** The root key, if this node holds it. */
   readonly heldRootKey: () => SigningKey | undefined
   readonly authority: AuthorityClient
   readonly driver: AuthorityDriver
@@ -63,7 +62,7 @@ interface EnrolmentInit {
 
 export class Enrolment {
   private readonly init: EnrolmentInit
-  /** Open invites that were made here. The log may bring them later, or not at all in a very large mesh. */
+  /** Open invites created by this node. Log replication may deliver them late, or never in a very large mesh. */
   private readonly made = new Map<string, InviteRecord>()
 
   constructor(init: EnrolmentInit) {
@@ -89,7 +88,7 @@ export class Enrolment {
 
   private async inviteLike(name: string, { ttlMs, role, forMs }: InviteRequest): Promise<InviteView> {
     const { traits, members } = this.init
-    // The registry hears only the records of other machines.
+    // The trait table only receives other machines' records, so add this node's own.
     for (const { self, peer, record } of members()) if (self && record) traits.learn(peer, record)
     const model = traits.of(name)
     const admits = { role: role ?? model.role, ...(forMs && { forMs }) }
@@ -117,7 +116,7 @@ export class Enrolment {
       { type: 'invite.create', inviteId, derivedKey, expiresUnixMs, ...(admits && { admits }) },
       COMMIT_DEADLINE_MS,
     )
-    // A machine was expelled at the same moment.
+    // A concurrent expulsion has invalidated the invite.
     if (expulsions.hasEnded(inviteId)) throw new CodedError('enrol.invite_used')
     for (const [id, { expiresUnixMs: end }] of this.made) if (end <= authorityNow()) this.made.delete(id)
     const atAuthority = expiresUnixMs + authorityNow() - nowUnixMs
@@ -132,7 +131,7 @@ export class Enrolment {
     const audit = { inviteId: request.inviteId, peer: request.peerId, name: request.nodeId, remoteAddress }
     try {
       const record = this.verifiedInvite(request)
-      // An invite of the former kind pins the root key.
+      // A format 1 invite pins the root key.
       const signer = record.admits === undefined ? this.rootKey() : identity.key
       const nowUnixMs = this.init.clock.wall()
       const credential = await this.admit(request, record, nowUnixMs)
@@ -150,7 +149,7 @@ export class Enrolment {
     const { identity, driver, authorityNow, isOut, expulsions } = this.init
     if (isOut(request.peerId)) throw new CodedError('enrol.expelled')
     const found = driver.machine.invite(request.inviteId) ?? this.made.get(request.inviteId)
-    // Otherwise a machine that may not invite could make an invite, and let an admin answer it.
+    // Only an invite's creator answers it. Otherwise a machine without the right to invite could have an admin honour its invite.
     const isAnswered = found?.admits === undefined || found.by === identity.peerId
     const record = isAnswered ? found : undefined
     verifyEnrolRequest(record, request, { scopeId: identity.scopeId, nowUnixMs: authorityNow() })
@@ -158,7 +157,7 @@ export class Enrolment {
     return present(record, 'a verified invite')
   }
 
-  /** @returns the credential. A repeated request gets that of the first time. */
+  /** @returns the credential. A repeated request gets the credential that was issued first. */
   private async admit(
     { peerId, nodeId, inviteId, addresses, features = [] }: EnrolRequest,
     { admits }: InviteRecord,

@@ -1,7 +1,6 @@
 /**
- * Applies an expulsion to the replicated state. The leader does this, because an expulsion itself is no entry of the
- * log: the leases of the expelled machine are revoked, and all invites that were open are used up, because the machine may
- * have read their keys. Both take commands that every version knows.
+ * Applies an expulsion to the replicated state. An expulsion is not a log entry itself, so the leader revokes the expelled machine's
+ * leases and consumes all open invites, whose keys that machine may have read. Both steps use commands that every version supports.
  */
 import { z } from 'zod'
 import type { AuthorityStateMachine, ClientCommand } from '../../authority/index.ts'
@@ -18,16 +17,16 @@ import { type MetaStore, savedItems } from '../../store/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 
 const COMMIT_DEADLINE_MS = 5000
-/** The rest follows with the next calls. */
+/** Per tick; the remaining commands are sent on later ticks. */
 const COMMANDS_MAX = 32
-/** Where the ended invites are kept, because a leader may use them up only after this node has restarted. */
+/** Store key of the invalidated invites. They are persisted because this node may restart before a leader consumes them. */
 const KEY = 'ended-invites'
-/** Where this node keeps the invites that it has made and that end with the next expulsion. */
+/** Store key of the invites that this node has created, which the next expulsion invalidates. */
 const KEY_OF_MADE = 'made-invites'
-/** All that can be open in the replicated state, and as many that were made here and are not in it yet. */
+/** The maximum of open invites in the replicated state, plus as many local ones that are not replicated yet. */
 const ENDED_MAX = 2 * LIMITS.invitesMax
 
-/** Ends invites in the store of a stopped node. */
+/** Marks invites as invalidated in the store of a stopped node. */
 export const saveEndedInvites = (meta: MetaStore, inviteIds: readonly string[]): Promise<void> =>
   meta.put(KEY, encode(inviteIds))
 
@@ -37,16 +36,16 @@ interface ExpulsionDutiesInit {
   readonly client: Pick<AuthorityClient, 'execute'>
   readonly isOut: (peer: PeerId) => boolean
   readonly meta: MetaStore
-  /** The clock by which the authority judges invites. */
+  /** The authority's clock, which decides when invites expire. */
   readonly now: () => UnixMs
   readonly logger: Logger
 }
 
 export class ExpulsionDuties {
   private readonly init: ExpulsionDutiesInit
-  /** Invites that were open when this node heard of an expulsion, the newest last. */
+  /** Invites that were open when this node learned of an expulsion, newest last. */
   private readonly ended: Set<string>
-  /** Invites of this node, the newest last. The log may bring them only after the expulsion, or not at all in a very large mesh. */
+  /** Invites created by this node, newest last. Log replication may deliver them after the expulsion, or never in a very large mesh. */
   private readonly made: Set<string>
   private isBusy = false
 
@@ -57,14 +56,14 @@ export class ExpulsionDuties {
     this.made = new Set(savedItems(init.meta, KEY_OF_MADE, schema, 'made invite', init.logger))
   }
 
-  /** This node is about to make an invite, which nobody else can answer (ADR 0048). */
+  /** Records an invite that this node is about to create. No other node can answer it (ADR 0048). */
   inviting(inviteId: string): void {
     this.made.add(inviteId)
     keepNewest(this.made, LIMITS.invitesMax)
     this.save(KEY_OF_MADE, this.made)
   }
 
-  /** This node has heard of an expulsion. */
+  /** Invalidates all open invites. Called when this node learns of an expulsion. */
   heard(): void {
     for (const inviteId of [...this.openInvites().map((invite) => invite.inviteId), ...this.made]) {
       this.ended.delete(inviteId)
@@ -76,18 +75,19 @@ export class ExpulsionDuties {
     this.save(KEY_OF_MADE, this.made)
   }
 
-  /** Whether the invite ended with an expulsion. Each node refuses it at once, with or without a leader. */
+  /** Whether an expulsion has invalidated the invite. Every node rejects such an invite at once, even without a leader. */
   hasEnded(inviteId: string): boolean {
     return this.ended.has(inviteId)
   }
 
   /**
-   * The leader calls this before it proposes a command. The node that admits a machine may have heard of the expulsion before
-   * it had the invite. @throws CodedError `enrol.invite_used`
+   * The leader calls this before it proposes a command, because the admitting node may have learned of the expulsion before it received
+   * the invite.
+   * @throws CodedError `enrol.invite_used`
    */
   refuseEnded(command: ClientCommand): void {
     if (command.type !== 'roster.admit' || !this.hasEnded(command.inviteId)) return
-    // The leader itself uses an invite up with the entry of a machine that was admitted before.
+    // Existing roster entries pass, because the leader consumes invalidated invites by readmitting one.
     if (this.init.machine.rosterEntry(command.entry.peer) === undefined)
       throw new CodedError('enrol.invite_used')
   }
@@ -99,7 +99,7 @@ export class ExpulsionDuties {
     return machine.invites().filter(({ usedBy, expiresUnixMs }) => usedBy === undefined && expiresUnixMs > at)
   }
 
-  /** The leader calls this again and again. */
+  /** Called periodically on the leader. */
   tick(): void {
     if (this.isBusy) return
     const commands = this.commands().slice(0, COMMANDS_MAX)
@@ -130,7 +130,7 @@ export class ExpulsionDuties {
       .map(({ leaseId }) => ({ type: 'lease.revoke', leaseId, force: false }) as const)
     const entry = machine.rosterEntry(self)
     if (this.ended.size === 0 || entry === undefined) return leases
-    // An invite is used up by a machine that belongs to the mesh already. No limit can keep this from succeeding.
+    // Consume each invite by readmitting this node. It is already in the roster, so no limit can make the command fail.
     const invites = this.openInvites()
       .filter(({ inviteId }) => this.ended.has(inviteId))
       .map(({ inviteId }) => ({ type: 'roster.admit', inviteId, entry }) as const)

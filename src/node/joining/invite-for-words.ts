@@ -1,4 +1,4 @@
-/** Gets an invite for three words, on the machine where a person has typed them (docs/decisions/0051-three-words.md). */
+/** Exchanges three words for an invite, on the joining machine (docs/decisions/0051-three-words.md). */
 import { randomBytes } from 'node:crypto'
 import { CodedError, LIMITS, SystemClock, silentLogger } from '../../base/index.ts'
 import type { SettingsOwner } from '../../base/values/index.ts'
@@ -26,11 +26,11 @@ const BOUNDS = {
 interface WordsOptions {
   /** The data directory that is to join. */
   readonly dataDir: string
-  /** It belongs to a mesh already, and only wants to know the mesh of the words. */
+  /** The data directory is already enrolled; the caller only wants to know which mesh the words are for. */
   readonly isMember?: true
-  /** As a person types them. */
+  /** The three words as the user entered them. */
   readonly words: string
-  /** The machine that shows them: `HOST`, `HOST:PORT` or a URL. Without it, the machine is searched for on the networks of this one. */
+  /** The machine that shows the words: `HOST`, `HOST:PORT` or a URL. Default: search the local networks. */
   readonly at?: string | undefined
   /** The flags of the command, which may name a proxy. */
   readonly settings?: ConfigFlags | undefined
@@ -65,8 +65,8 @@ export async function inviteForWords(
 }
 
 /**
- * The whole exchange with one machine. This side proves first that it knows the words, so a machine that does not know them can test one guess. It can make no
- * invite that this side accepts.
+ * Runs the key exchange with one machine. This side sends its proof first, so an impostor can test one guess of the words, but cannot
+ * forge an invite that this side accepts.
  */
 async function inviteFrom(target: Target, words: Words, signal: AbortSignal): Promise<string> {
   const typed = new TypedWords(words, {
@@ -129,7 +129,7 @@ async function inviteFromNetwork(words: Words, addresses: readonly string[]): Pr
   }
 }
 
-/** A refusal says more than that a machine did not answer. */
+/** Picks the most informative error: a refusal ranks above an unreachable machine. */
 const bestOf = (failures: readonly unknown[]): unknown =>
   unansweredBy(failures, 'on the networks of this machine') ??
   failures.find((one) => one instanceof CodedError && one.code === 'enrol.words_void') ??

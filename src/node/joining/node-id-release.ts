@@ -22,7 +22,7 @@ import type { MemberRegistry } from '../members/member-registry.ts'
 
 const COMMIT_DEADLINE_MS = 5000
 const INVITE_TTL_MS = 60_000
-/** A node id has at most 63 characters. The rest is for the suffix. */
+/** A node id has at most 63 characters; this leaves space for the suffix. */
 const KEPT_CHARS = 55
 
 interface NodeIdReleaseInit {
@@ -32,7 +32,7 @@ interface NodeIdReleaseInit {
   readonly members: () => readonly MemberView[]
   readonly isRetired: (peer: PeerId) => boolean
   readonly clock: Clock
-  /** The clock by which the authority judges invites. */
+  /** The authority's clock, which decides when invites expire. */
   readonly authorityNow: () => UnixMs
   readonly logger: Logger
 }
@@ -54,7 +54,7 @@ export async function releaseNodeId(
   const credential = credentialOf(identity, holder)
   const { peerId, roles, notBeforeUnixMs } = credential
   const other = unusedNodeId(wanted, registry)
-  // If a peer has two credentials, the later one counts, whatever the clocks of their issuers showed.
+  // The later of a peer's credentials wins, so date the new credential after the old one even if the issuers' clocks differ.
   const nowUnixMs = Math.max(clock.wall(), notBeforeUnixMs + LIMITS.credentialClockSkewMs + 1)
   const end = endOfCredential(credential)
   const forMs = end && end - nowUnixMs
@@ -66,7 +66,7 @@ export async function releaseNodeId(
   )
 }
 
-/** A node of an older version lets nobody in who has the node id of a peer that it knows. */
+/** Older versions reject a peer whose node id they already know for another peer. */
 function refuseIfOutdated(wanted: NodeId, { members, isRetired }: NodeIdReleaseInit): void {
   const outdated = members().filter(
     ({ self, peer, status, record }) =>
@@ -94,7 +94,7 @@ async function admitAgain(
   entry: RosterEntry,
   { identity, authority, registry, authorityNow }: NodeIdReleaseInit,
 ): Promise<void> {
-  // An entry is admitted with an invite. This one never leaves the node.
+  // `roster.admit` requires an invite, so create one for internal use only.
   const { record } = createInvite({
     rootPublicKey: identity.rootPublicKey,
     urls: ['http://127.0.0.1'],

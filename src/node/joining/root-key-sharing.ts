@@ -1,11 +1,10 @@
 /**
- * The root key, with which machines are admitted as long as a member has version 0.1 (ADR 0048). The voters keep it, so that
- * each of them can admit new machines when the founder is off. A machine that has become a voter asks the other machines that
- * follow the log for the key. They give it only to a peer that their own applied configuration names as a voter, over a
- * connection that the gate has admitted.
+ * Distributes the root key, which admits machines while any node runs version 0.1 (ADR 0048). All voters hold it, so that each can admit
+ * machines when the founder is offline. A new voter requests the key from the other voters and learners. They send it only to a peer that
+ * is a voter in their own applied configuration, over a connection that the gate has admitted.
  *
- * When each machine admits others with its own key, every holder deletes the root key. Only invites of the former kind delay
- * this, because they pin it.
+ * Once each machine admits others with its own key, every holder deletes the root key. Only open format 1 invites delay the deletion,
+ * because they pin the root key.
  */
 
 import { z } from 'zod'
@@ -26,7 +25,7 @@ import type { Rpc } from '../peers/rpc.ts'
 import { ADMIN } from '../roles/role-table.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 
-/** This work is rare, and nothing waits for it. */
+/** Slow polling is enough: key transfers are rare, and nothing waits for them. */
 const POLL_MS = 2000
 const TIMEOUT_MS = 5000
 
@@ -50,7 +49,7 @@ interface Mesh {
   readonly core: RaftCore
   readonly rpc: Rpc
   readonly authority: { readonly machine: AuthorityStateMachine }
-  /** The clock by which the authority judges invites. */
+  /** The authority's clock, which decides when invites expire. */
   readonly authorityNow: UnixMs
 }
 
@@ -69,18 +68,18 @@ export class RootKeySharing {
     mesh.rpc.handle(ROOT_KEY, ({ recipient }, from) => this.give(from, recipient))
   }
 
-  /** The root key, at a node that has it. */
+  /** The root key, if this node holds it. */
   get rootKey(): SigningKey | undefined {
     return this.held
   }
 
-  /** Each machine admits others with its own key, so no machine needs the root key. */
+  /** Whether the root key is obsolete, because each machine admits others with its own key. */
   get isOver(): boolean {
     const feature: ProtocolFeature = 'own_keys'
     return this.mesh.authority.machine.features().includes(feature)
   }
 
-  /** Whether a machine that has just got a vote can admit others. */
+  /** Whether a newly promoted voter can admit other machines. */
   canAdmit(peer: PeerId): boolean {
     return this.isOver || this.receivers.has(peer)
   }
@@ -124,7 +123,7 @@ export class RootKeySharing {
     const { logger } = this.init
     if (this.held === undefined || this.isOver) throw new CodedError('enrol.no_root_key')
     const { configuration, configurationIndex, commitIndex } = this.mesh.core.status
-    // A configuration counts from its entry in the log on, but until that entry is committed it may still be undone.
+    // A Raft configuration takes effect when it is appended, but can be rolled back until it is committed.
     if (configurationIndex > commitIndex || !configuration.voters.includes(from)) {
       logger.warn({ peer: from }, 'a node without a vote asked for the root key and was refused')
       throw new CodedError('enrol.no_root_key')
@@ -139,7 +138,7 @@ export class RootKeySharing {
     const { core, rpc } = this.mesh
     const { voters, learners } = core.status.configuration
     if (this.held !== undefined || !voters.includes(transport.self)) return
-    // A machine that has just given up the only vote still has the key.
+    // Ask learners too: a sole voter that was just demoted still holds the key.
     for (const peer of new Set([...voters, ...learners].filter((one) => transport.isConnected(one)))) {
       const request = new RootKeyRequest()
       const body = { recipient: request.publicKey }

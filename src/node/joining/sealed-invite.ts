@@ -1,17 +1,17 @@
-/** An invite on its way to a machine that has proved that it knows the three words (AES-256-GCM). */
+/** Encrypts an invite (AES-256-GCM) for a machine that has proved that it knows the three words. */
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 
 const TAG_BYTES = 16
 /** Each key encrypts one message, so the nonce may be fixed. */
 const IV = new Uint8Array(12)
 
-/** @param key 32 bytes from the exchange, which both sides have. */
+/** @param key the 32-byte shared key from the key exchange. */
 export function sealInvite(invite: string, key: Uint8Array): Uint8Array {
   const cipher = createCipheriv('aes-256-gcm', key, IV)
   return Uint8Array.from(Buffer.concat([cipher.update(invite, 'utf8'), cipher.final(), cipher.getAuthTag()]))
 }
 
-/** `undefined` when it was sealed with another key. */
+/** Returns `undefined` if the invite was sealed with another key. */
 export function openInvite(sealed: Uint8Array, key: Uint8Array): string | undefined {
   const textBytes = sealed.length - TAG_BYTES
   const decipher = createDecipheriv('aes-256-gcm', key, IV, { authTagLength: TAG_BYTES })

@@ -1,6 +1,6 @@
 /**
- * Three words instead of an invite, on the machine that shows them (docs/decisions/0051-three-words.md). While they are valid, and at no other time, the node
- * answers machines that search for one, and gives the invite to a machine that proves that it knows the words.
+ * The inviting side of joining by three words (docs/decisions/0051-three-words.md). Only while the words are valid, the node answers
+ * discovery queries and gives the invite to a machine that proves that it knows the words.
  */
 import { randomBytes, randomInt } from 'node:crypto'
 import type { AuthorityStateMachine } from '../../authority/index.ts'
@@ -27,16 +27,16 @@ import type { ExpulsionDuties } from './expulsion-duties.ts'
 import { sealInvite } from './sealed-invite.ts'
 import { addressesIn, placesIn, SERVICE_TYPE } from './words-places.ts'
 
-/** How soon after the words have ended the node is silent again. */
+/** The longest that the node keeps answering discovery queries after the words become invalid. */
 const POLL_MS = 1000
 const NAME_BYTES = 8
 
 interface ShownInviteInit {
   readonly clock: Clock
   readonly scheduler: Scheduler
-  /** Where this node takes HTTP requests. */
+  /** The URLs of this node's HTTP server. */
   readonly urls: () => readonly string[]
-  /** How an invite stands that this node has made. @throws CodedError `enrol.invite_malformed` */
+  /** The state of an invite that this node created. @throws CodedError `enrol.invite_malformed` */
   readonly inviteState: (invite: string) => InviteState
   readonly answerSearches: typeof answerSearches
   readonly logger: Logger
@@ -53,7 +53,7 @@ interface Shown {
 
 export class ShownInvite implements WordsHandler {
   private readonly init: ShownInviteInit
-  /** The newest one. A node shows words for one invite at a time, because a new machine does not know whose words it has. */
+  /** The latest invite. Only one has words at a time, because a joining machine cannot say which invite its words are for. */
   private shown: Shown | undefined
   private beSilent: () => void = () => undefined
 
@@ -102,7 +102,7 @@ export class ShownInvite implements WordsHandler {
     this.beSilent()
   }
 
-  /** Chooses new words, and answers searches until they end. */
+  /** Chooses new words and answers discovery queries while the words are valid. */
   private async open(about: Omit<Shown, 'words'>): Promise<Shown> {
     const { urls, answerSearches, scheduler, logger } = this.init
     this.beSilent()
@@ -162,16 +162,16 @@ interface Known {
 
 interface InviteState {
   readonly expiresUnixMs: UnixMs
-  /** The machine that has joined with it. */
+  /** The machine that joined with the invite. */
   readonly usedBy: string | undefined
 }
 
-/** How an invite stands that this node has made. @throws CodedError `enrol.invite_malformed` */
+/** The state of an invite that this node created. @throws CodedError `enrol.invite_malformed` */
 export function adminStateOf(invite: string, { self, machine, registry, expulsions }: Known): InviteState {
   const { inviteId, expiresUnixMs } = parseInvite(invite)
-  // A follower may not have the invite yet, and then nobody has used it.
+  // An invite that has not been replicated to this follower yet counts as unused.
   const peer = machine.invite(inviteId)?.usedBy
-  // After an expulsion, a member uses up all invites.
+  // After an expulsion, the leader consumes all open invites in its own name. Report those as expired.
   if (peer === self || expulsions.hasEnded(inviteId)) return { expiresUnixMs: unixMs(0), usedBy: undefined }
   return { expiresUnixMs, usedBy: peer && registry.nameOf(peer) }
 }

@@ -1,16 +1,16 @@
-/** Where machines exchange three words, seen from both sides. */
+/** Address helpers for joining by three words, used by both the inviting and the joining machine. */
 import { isIPv4, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import type { Place } from '../../mdns/index.ts'
 import { SETTINGS } from '../config/index.ts'
 
-/** The service that a machine searches for while it has three words (RFC 6763). */
+/** The DNS-SD service type (RFC 6763) that a machine searches for when it joins by three words. */
 export const SERVICE_TYPE = '_populi._tcp'
 
 const LOOPBACK = /^(127\.|localhost$|\[::1\]$)/
 const USUAL_PORT = String(SETTINGS.facadePort.default)
 
-/** The addresses that a person can type after `--at` for these URLs. Empty if only this machine reaches them. */
+/** Formats URLs as values for `--at`, omitting loopback URLs. */
 export const addressesIn = (urls: readonly string[]): readonly string[] =>
   urls
     .map((url) => new URL(url))
@@ -20,7 +20,7 @@ export const addressesIn = (urls: readonly string[]): readonly string[] =>
       return port === USUAL_PORT ? hostname : `${hostname}:${port || '80'}`
     })
 
-/** The URL that a person means by `192.168.1.5`, `nas.lan:9847` or a whole URL. `undefined` when it is none of these. */
+/** Parses `192.168.1.5`, `nas.lan:9847` or a full URL into an origin. Returns `undefined` for anything else. */
 export function urlAt(typed: string): string | undefined {
   const text = isIPv6(typed.trim()) ? `[${typed.trim()}]` : typed.trim()
   const isUrl = /^https?:\/\//i.test(text)
@@ -30,7 +30,7 @@ export function urlAt(typed: string): string | undefined {
   return hasPort ? url.origin : `http://${url.hostname}:${USUAL_PORT}`
 }
 
-/** The URLs that machines on the same network can find with multicast DNS. */
+/** The address and port of each URL that can be advertised with multicast DNS. */
 export function placesIn(urls: readonly string[]): readonly Place[] {
   const own = ownAddresses()
   return urls
@@ -39,7 +39,7 @@ export function placesIn(urls: readonly string[]): readonly Place[] {
     .map(({ hostname, port }) => ({ address: hostname, port: Number(port || 80) }))
 }
 
-/** The IPv4 addresses of this machine in its networks. */
+/** This machine's IPv4 addresses, without loopback. */
 export const ownAddresses = (): readonly string[] =>
   Object.values(networkInterfaces())
     .flatMap((infos) => infos ?? [])

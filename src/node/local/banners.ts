@@ -1,7 +1,7 @@
 /**
- * Lists the current problems of the mesh with their remedies. This is the one list that `doctor`, `status`, `top`, the page
- * and the metrics show. It needs no answer of another machine, and is computed from the present facts each time, so a banner
- * is gone as soon as it is no longer true. Faults and remedies are the sentences of the registries, which other commands use, too.
+ * Lists the current problems of the mesh with their remedies, for `doctor`, `status`, `top`, the web page and the metrics. The list is
+ * recomputed from local state each time, without asking other machines, so a banner disappears with its cause. The texts come from the
+ * error and reason registries, which other commands use too.
  */
 import { CodedError, REASONS, type Reason } from '../../base/index.ts'
 import { durationText } from '../../base/values/index.ts'
@@ -58,7 +58,7 @@ function banner(code: Reason, about: About): BannerView {
   return { code, ...about, fault: sentence, remedy: hint }
 }
 
-/** More than half of the voters must be there. */
+/** Names the unreachable voters if they prevent a majority; otherwise only reports that there is no leader. */
 function leaderBanner({ authority }: MeshFacts['status'], machines: readonly MeshMachineView[]): BannerView {
   const { voters } = authority
   const missing = voters.filter((name) => !machines.some((one) => one.nodeId === name && isThere(one)))
@@ -68,13 +68,13 @@ function leaderBanner({ authority }: MeshFacts['status'], machines: readonly Mes
   return problemOf(new CodedError('authority.voters_missing', details))
 }
 
-/** Each GPU that has a fault. A GPU that its owner uses has none. */
+/** One banner for each faulty GPU. Use by the machine's owner is not a fault. */
 function gpuBanners({ nodeId: node, gpus, gpusWithheld }: MeshMachineView): readonly BannerView[] {
   const faulty = gpus.flatMap(({ uuid, name, state, reason }) =>
     state === 'quarantined' || state === 'withheld' ? [{ uuid, name, reason }] : [],
   )
   const listed = new Set(faulty.map(({ uuid }) => uuid))
-  // A driver that does not answer lists no GPU.
+  // A withheld GPU is missing from `gpus` when its driver does not respond.
   const unlisted = gpusWithheld.filter(({ uuid }) => !listed.has(uuid))
   return [...faulty, ...unlisted.map(({ reason }) => ({ name: undefined, reason }))].flatMap(
     ({ name: subject, reason }) => (isReason(reason) ? [banner(reason, { node, subject })] : []),
@@ -92,7 +92,7 @@ function orderBanners({ nodeId: node, orders }: MeshMachineView): readonly Banne
   return codes.map((code) => ({ ...problemOf(new CodedError(code, { node })), node }))
 }
 
-/** A game or a training is the owner at work. A small program is more often a daemon that nobody thinks of. */
+/** Reports only small programs that hold a GPU, which are often forgotten daemons. A game or a training run is deliberate. */
 function blockedGpuBanners({ nodeId: node, gpus }: MeshMachineView): readonly BannerView[] {
   return gpus.flatMap(({ name: subject, heldBy = '', isHolderSmall }) => {
     const [, pid, program = 'without a name'] = /^(\d+)(?: (.+))?$/.exec(heldBy) ?? []
@@ -104,7 +104,7 @@ function blockedGpuBanners({ nodeId: node, gpus }: MeshMachineView): readonly Ba
 const isReason = (code: string | undefined): code is Reason =>
   code !== undefined && Object.hasOwn(REASONS, code)
 
-/** @param travels one end is a laptop, whose path gets longer whenever it leaves home. */
+/** @param travels one end is a laptop, for which a slower path is expected outside its home network. */
 function linkBanners({ nodeId: node, link }: MeshMachineView, travels: boolean): readonly BannerView[] {
   if (link === undefined) return []
   const { fault, path, downgradedFrom, losesLong } = link
@@ -124,14 +124,14 @@ function clockBanners({ nodeId: node, clockAheadMs = 0 }: MeshMachineView): read
   return [problemOf(new CodedError('clock.apart', { clocks }))]
 }
 
-/** A clock that is unreliable by its setting, or under WSL2, is no problem. */
+/** No banner for a clock that is marked unreliable by configuration or because of WSL2. */
 function bootClockBanners({ nodeId: node, unreliableClock }: MeshMachineView): readonly BannerView[] {
   if (unreliableClock !== 'behind' && unreliableClock !== 'ahead') return []
   const fault = unreliableClock === 'behind' ? 'has stood still or runs slowly' : 'runs fast'
   return [{ ...problemOf(new CodedError('problem.clock_unreliable', { node, fault })), node }]
 }
 
-/** The sentence of an error names the machines that it is about. */
+/** `node` stays unset, because the error message already names the machines concerned. */
 export function problemOf(error: CodedError): BannerView {
   const { code, message, hint } = error.toShape()
   return { code, node: undefined, subject: undefined, fault: message, remedy: hint }

@@ -77,10 +77,7 @@ import {
 } from './views.ts'
 import { warningsOf } from './warnings.ts'
 
-/**
- * A terminal, or a command with files, ends when nobody reads it any more, unless it was left open or this node is being
- * restarted.
- */
+/** Ends a terminal task or a task with files when its reader disconnects, unless it was left open or this node is restarting. */
 class TerminalWindows {
   private readonly leftOpen = new Set<TaskId>()
 
@@ -88,7 +85,7 @@ class TerminalWindows {
     if (!task.record.attached) this.leftOpen.add(task.taskId)
   }
 
-  /** The reader of a task has gone. @param reason why its signal aborted. */
+  /** Called when a task's reader has disconnected. @param reason the abort reason of the reader's signal. */
   readerGone(submission: Submission, reason: unknown): void {
     const { record, taskId } = submission.task
     const isRestart = reason instanceof CodedError && reason.code === 'node.stopping'
@@ -101,7 +98,7 @@ class TerminalWindows {
 /** Longer than an election, and short enough for a person who waits. */
 const VIEW_DEADLINE_MS = 2000
 
-/** When the driver takes longer, its last probe result is shown. */
+/** If the GPU driver takes longer than this, the last probe result is shown. */
 const GPU_TIMEOUT_MS = 1000
 
 type CoreHandlers = Handlers<typeof CORE_CALLS>
@@ -137,7 +134,7 @@ interface LocalControlInit {
   readonly switches: Switches
   readonly switchControl: SwitchControl
   readonly events: EventLog
-  /** Loads the configuration as at the start. Only `remote` of it counts while the node runs. */
+  /** Reloads the configuration. Only its `remote` section takes effect while the node runs. */
   readonly readConfig: () => WholeConfig
   readonly scheduler: Scheduler
   readonly stop: () => void
@@ -240,7 +237,7 @@ export class LocalControl implements CoreHandlers {
     return leaseViews(await this.init.node.client.view(VIEW_DEADLINE_MS), this.nameOf)
   }
 
-  /** A node that waits to be taken back has no vote, whatever the configuration says. */
+  /** Omits voters that are waiting to rejoin: they cannot vote, although the Raft configuration lists them. */
   private async authority(deadlineMs: number): Promise<AuthorityView> {
     const view = await this.configuredAuthority(deadlineMs)
     const barred = new Set(this.init.node.disks.barred().map((peer) => this.nameOf(peer)))
@@ -445,7 +442,7 @@ export class LocalControl implements CoreHandlers {
     if (request.array !== undefined) return await this.runArray(request, report, signal)
     const submission = await this.admit(request, async (accepted, sent) => {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
-      // A laptop that sleeps must not end a task whose files have travelled.
+      // A task with uploaded files is detached, so that it survives when the submitting laptop sleeps.
       const attached = request.terminal === undefined && sent === undefined
       const { submitter } = this.init.node
       return submitter.submit({ ...accepted, attached }, (event) =>
@@ -459,7 +456,7 @@ export class LocalControl implements CoreHandlers {
     signal.removeEventListener('abort', cancel)
   }
 
-  /** The members are detached, and end with their array when its reader leaves. */
+  /** Array members are detached tasks. They end with their array when its reader disconnects. */
   private async runArray(
     request: RunRequest,
     report: (event: RunEvent) => Promise<void>,
@@ -558,7 +555,7 @@ export class LocalControl implements CoreHandlers {
     return this.init.node.hooks.one('folders') ?? NO_FOLDERS
   }
 
-  /** @returns the request as this node submits it. */
+  /** @returns the validated and normalised request that this node submits. */
   accepted(given: RunRequest): RunRequest {
     const asked = this.init.node.hooks.all('admit').reduce((request, admit) => admit(request), given)
     const request = { ...asked, on: asked.on === undefined ? undefined : this.existing(asked.on) }
@@ -581,7 +578,7 @@ export class LocalControl implements CoreHandlers {
     return { ...request, ...policy }
   }
 
-  /** The name of the requested node, or the given text when there is no such node. */
+  /** Resolves user input to the name of a known node. Returns the input unchanged if none matches. */
   existing(typed: string): string {
     const { node, registry } = this.init
     const clients = [...node.authority.machine.legacy.nodes.values()].map(({ nodeId }) => nodeId)

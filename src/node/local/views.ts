@@ -43,7 +43,7 @@ function partIn({ role, committedConfiguration: configuration, self }: RaftStatu
   return role === 'pre-candidate' ? 'candidate' : role
 }
 
-/** The authority as its leader described it to a node without a vote; `undefined` when no leader answered. */
+/** The authority as its leader described it to a node outside the Raft group. `view` is `undefined` if no leader answered. */
 export function distantAuthorityView(view: AuthorityViewBody | undefined, nameOf: NameOf): AuthorityView {
   if (view === undefined) {
     return {
@@ -70,7 +70,7 @@ export function distantAuthorityView(view: AuthorityViewBody | undefined, nameOf
   }
 }
 
-/** The nodes whose clock differs from the one here. */
+/** The nodes whose wall clock is skewed against this node's. */
 export function clocksApart({
   membership,
   wallClocks,
@@ -82,7 +82,7 @@ export function clocksApart({
   return apart.length === 0 ? {} : { clocksApart: apart }
 }
 
-/** Tells the owner that the time of this machine in the mesh is over. */
+/** Warns that this machine's membership has expired. */
 export function endWarnings({ node, registry, self, dataDir: path }: EndParts): readonly string[] {
   const end = registry.endOf(self.peerId)
   if (end === undefined || end > node.authorityNow) return []
@@ -174,7 +174,7 @@ export function nodeView(
   }
 }
 
-/** The nodes that joined over HTTP and are no machines of the mesh. */
+/** Views of the legacy nodes (joined over HTTP) that are not also machines of the mesh. */
 export function legacyNodeViews(
   { authority, authorityNow }: Pick<MeshNode, 'authority' | 'authorityNow'>,
   machines: readonly NodeView[],
@@ -185,7 +185,7 @@ export function legacyNodeViews(
   return joined.map((one) => legacyNodeView(one, authorityNow, adminState))
 }
 
-/** A node that joined over HTTP, with its own statements, which no probe has checked. */
+/** The view of a node that joined over HTTP. Its data is self-reported and not verified by probes. */
 function legacyNodeView(
   { nodeId, since, seenUnixMs, record }: LegacyNode,
   now: UnixMs,
@@ -207,13 +207,13 @@ function legacyNodeView(
     labels: [],
     version: typeof version === 'string' ? version : undefined,
     link: undefined,
-    // The node has no record of its own about orders, so there is nothing to confirm.
+    // A legacy node does not acknowledge admin orders, so they count as followed.
     orders: { ...nodeOrdersView(adminState(peerId), undefined), isFollowed: true },
     gpusWithheld: [],
   }
 }
 
-/** Round trips and faults are also known of neighbours whose connection has closed. */
+/** A neighbour's round-trip time and fault are shown even after its connection has closed. */
 function linkView(member: MemberView, link: LinkState | undefined, losesLong: boolean): NodeView['link'] {
   const { rttMs, rttVariationMs, linkFault: fault } = member
   if (link === undefined && rttMs === undefined && fault === undefined) return undefined

@@ -14,7 +14,7 @@ export function warningsOf(
   listening: { warnings(): readonly CodedError[] },
 ): readonly Warning[] {
   const isLaptop = node.membership.members().some(({ self, record }) => self && record?.laptop === true)
-  // The cable or Wi-Fi of a laptop is missing whenever it travels.
+  // A laptop on the move is expected to lose its Ethernet or Wi-Fi interface.
   const isExpected = ({ code, details }: CodedError): boolean =>
     isLaptop && code === 'net.interface_absent' && kindOfInterface(String(details['interface'])) !== 'overlay'
   const unheard = listening

@@ -1,7 +1,7 @@
 /**
- * Where peers can be dialled: the addresses that they announce themselves, else those of the roster. The table is on
- * disk, because a node that was away must find its peers again, and libp2p's own peer store forgets addresses after
- * hours. It also keeps what helps to find a peer whose addresses have changed while the two were apart.
+ * The addresses at which peers can be dialled: those they announce, else those in the roster. The table is persisted because a node that
+ * was offline must find its peers again, and libp2p's peer store forgets addresses after hours. It also keeps hints for finding a peer
+ * whose addresses changed while it was disconnected.
  */
 import { z } from 'zod'
 import { decode, encode, LIMITS, type Logger, type PeerId } from '../../base/index.ts'
@@ -15,9 +15,9 @@ const HINTS_KEY = 'address-hints'
 const addressesSchema = z.array(z.string().max(LIMITS.addressBytesMax)).max(LIMITS.addressesMax).readonly()
 
 const hintsSchema = z.object({
-  /** Addresses that the peer has announced before, the latest first. A network may only be down for a while. */
+  /** Addresses that the peer announced earlier, newest first. Kept because a network outage may be temporary. */
   former: addressesSchema,
-  /** Where it will listen when its owner allows its overlay networks. */
+  /** Addresses on which the peer will listen once its owner allows its overlay networks. */
   unused: addressesSchema,
   hostname: z.string(),
 })
@@ -59,7 +59,7 @@ export class AddressTable {
     return [...new Set([...announced, ...enrolled])].slice(0, LIMITS.addressesMax)
   }
 
-  /** Without those of its enrolment, which may be years old, once it has announced any. */
+  /** The peer's announced addresses. Falls back to those from its enrolment, which may be years old. */
   newestOf(peer: PeerId): readonly string[] {
     const announced = this.known.get(peer) ?? []
     return announced.length > 0 ? announced : this.addressesOf(peer)

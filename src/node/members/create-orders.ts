@@ -36,7 +36,7 @@ export function createOrders(
 
 const KEY = 'orders'
 
-/** The orders that held when this node stopped. It follows them before it can ask another node. */
+/** The admin orders that were in force at shutdown. The node obeys them even before it has reached a peer. */
 export const loadOrders = (meta: MetaStore, logger: Logger): readonly SignedOrder[] =>
   savedItems(meta, KEY, signedOrderSchema, 'admin order', logger)
 

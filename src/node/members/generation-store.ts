@@ -1,13 +1,13 @@
 import type { Clock } from '../../base/index.ts'
 import type { MetaStore, NodeStores } from '../../store/index.ts'
 
-/** The key of the number of runs, from which the node's incarnations are made. */
+/** Store key of the generation: the count of this node's starts, from which its incarnations are derived. */
 const GENERATION_KEY = 'incarnation'
 
-/** A store that has lost the last number continues from the wall clock's seconds, which no count of restarts reaches. */
+/** If the stored generation was lost, continue from Unix time in seconds, which exceeds any count of restarts. */
 export const generationAfterLoss = (clock: Clock): number => Math.floor(clock.wall() / 1000)
 
-/** Higher in each run, and on disk before any peer hears it. */
+/** Increments the generation and persists it before any peer can see it. */
 export async function nextGeneration({ meta, rejoin }: NodeStores, clock: Clock): Promise<number> {
   const saved = meta.get(GENERATION_KEY)
   const first = rejoin.isPending ? generationAfterLoss(clock) : 1

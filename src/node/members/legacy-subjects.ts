@@ -1,8 +1,7 @@
 /**
- * Nodes that joined over HTTP, as subjects of admin orders. They have no credential; the replicated state says that
- * such a node exists and has not left. Its peer id contains the index of the entry with which it joined, so an order
- * that arrives before that entry is accepted. Orders about a node that has left no longer count, also when another peer
- * sends them again.
+ * Legacy nodes (joined over HTTP) as subjects of admin orders. They have no credential; the replicated state records which ones exist. A
+ * legacy peer id contains the log index at which the node joined, so an order that arrives before that entry can be accepted. Orders
+ * about a node that has left are ignored, even if another peer resends them.
  */
 import { type AuthorityStateMachine, type LegacyNode, sinceOf } from '../../authority/index.ts'
 import type { PeerId, UnixMs } from '../../base/index.ts'
@@ -27,7 +26,7 @@ export class LegacySubjects {
     this.machine = machine
   }
 
-  /** Whether orders about this peer can count: `undefined` for a peer that is not a legacy node. */
+  /** Whether the legacy node exists, or its join may not be applied here yet. `undefined` for a peer that is not a legacy node. */
   isThere(peer: PeerId): boolean | undefined {
     const since = sinceOf(peer)
     if (since === undefined) return undefined
@@ -46,13 +45,13 @@ export class LegacySubjects {
     if (ordered !== undefined) return ordered
     const node = this.machine.legacy.nodes.get(nodeId)
     if (node === undefined || !isInMaintenance(node, now)) return undefined
-    // A legacy node's own word about maintenance does not concern the machine with the same name.
+    // Self-reported maintenance of a legacy node does not apply to a mesh machine with the same name.
     const isOpen = sinceOf(peer) === undefined || orders.says(peer, 'maintenance') !== undefined
     return isOpen ? undefined : 'maintenance'
   }
 }
 
-/** A node's own word counts until an admin order says something about it. */
+/** Whether the legacy node reports itself as in maintenance. An admin order about maintenance overrides this. */
 function isInMaintenance({ record }: LegacyNode, now: UnixMs): boolean {
   const until = record['maintenance_until_unix_ms']
   return record['maintenance'] === true && (typeof until !== 'number' || now < until)

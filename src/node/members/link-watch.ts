@@ -1,7 +1,7 @@
 /**
- * Watches the connections to the other nodes for the owner: the path of each, the better path that it had before, and
- * the direction in which it fails. A path can get worse without any error, for instance when the LAN is gone and the
- * overlay network still works. Everything is slower then, so this is an event, and is shown beside the node.
+ * Tracks each connection to another node: its network path, any better path it had before, and the direction in which it fails. A path
+ * can degrade without an error, for instance when the LAN fails and the overlay network still works. That slows everything down, so it is
+ * recorded as an event and shown beside the node.
  */
 
 import type { Logger, NodeId, PeerId } from '../../base/index.ts'
@@ -43,7 +43,7 @@ export class LinkWatch {
     })
   }
 
-  /** Connections to peers that are not neighbours open and close with what is sent. That is not an event. */
+  /** Only neighbours get link up and down events, because connections to other peers open and close on demand. */
   setNeighbours(peers: readonly PeerId[]): void {
     this.neighbours = new Set(peers)
   }
@@ -56,7 +56,7 @@ export class LinkWatch {
     return { ...facts, downgradedFrom }
   }
 
-  /** The result of membership's probes. */
+  /** Called when membership probes detect or clear a link fault. */
   faultChanged(peer: PeerId, fault: LinkFault | undefined): void {
     const { events, logger, nameOf } = this.init
     const node = nameOf(peer)

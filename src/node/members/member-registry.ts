@@ -1,15 +1,15 @@
 /**
- * The machines that are admitted to the mesh, as this node knows them. The connection gate and the dialler use this
- * registry. Each entry carries a credential, which is checked once when the entry arrives.
+ * This node's view of the machines admitted to the mesh, used by the connection gate and the dialler. Each entry carries a credential,
+ * which is verified once on arrival.
  *
- * Every admin can sign credentials, so an expelled one can sign some for machines that the mesh has never admitted. The
- * replicated state is therefore the truth (ADR 0047, ADR 0048). An entry that only another member has told counts, because a node
- * may be behind or follow no log. But the node does not pass it on, and drops it when that member is expelled. Entries of
- * expelled machines are kept, because their names and their orders still have to be understood.
+ * Every admin can sign credentials, so an expelled admin can sign some for machines that the mesh never admitted. The replicated state is
+ * therefore the source of truth (ADR 0047, ADR 0048). An unconfirmed entry, one that only a peer has reported, is accepted because this
+ * node may lag or follow no log. But it is not forwarded, and it is dropped when the reporting peer is expelled. Entries of expelled
+ * machines are kept, so that their names and orders can still be resolved.
  *
- * A node id belongs to the key that had it first. The authority admits no second one, so another entry with the same id
- * means that the root key was used without the authority, or that the authority's state was lost. Such a peer is
- * refused and named. A retired machine gives its node id up with a later credential for another one (ADR 0029).
+ * A node id belongs to the first key that had it. The authority admits no duplicate, so a second entry with the same id means that the
+ * root key was used without the authority, or that the authority's state was lost. Such a peer is refused and reported. A retired machine
+ * releases its node id through a later credential with a different id (ADR 0029).
  */
 
 import type { RosterEntry } from '../../authority/index.ts'
@@ -29,11 +29,11 @@ import type { Expulsion } from '../../membership/index.ts'
 /** The facts that a credential states about its holder. */
 export interface Facts {
   readonly role: Role
-  /** The later of two credentials holds. */
+  /** Of two credentials for one peer, the one with the later value wins. */
   readonly notBeforeUnixMs?: number
-  /** Its holder belongs to the mesh until then. */
+  /** When the credential, and with it the membership, expires. */
   readonly notAfterUnixMs?: number
-  /** The same, if the invite has set it. */
+  /** The expiry, set only if the invite limited the duration of the membership. */
   readonly endUnixMs?: UnixMs | undefined
   /** The machine that signed the credential. Absent: the root key did. */
   readonly issuer?: PeerId | undefined
@@ -48,7 +48,7 @@ interface MemberRegistryInit {
 }
 
 export interface KeptEntry extends RosterEntry {
-  /** The member that told of the machine, as long as the replicated state here does not. */
+  /** The peer that reported this entry. Cleared once the local replicated state confirms the entry. */
   readonly toldBy?: PeerId | undefined
 }
 
@@ -65,7 +65,7 @@ export class MemberRegistry {
   private readonly toldBy = new Map<PeerId, PeerId>()
   private out: ReadonlySet<PeerId> = new Set()
   private expulsions: readonly Expulsion[] = []
-  /** Machines that belonged to the mesh for a time that is over. */
+  /** Machines whose time-limited membership has expired. */
   private ended: ReadonlySet<PeerId> = new Set()
   private hasRootKey = true
   private saving: Promise<void> = Promise.resolve()
@@ -83,7 +83,7 @@ export class MemberRegistry {
     return this.entries.has(peer)
   }
 
-  /** Whether more than the word of one member says that the peer was admitted. */
+  /** Whether the peer's admission is known from the replicated state or an enrolment, not just from another peer's report. */
   isConfirmed(peer: PeerId): boolean {
     return this.isAdmitted(peer) && !this.toldBy.has(peer)
   }
@@ -93,12 +93,12 @@ export class MemberRegistry {
    */
   readonly roleOf = (peer: PeerId): Role | undefined => this.facts.get(peer)?.role
 
-  /** Until when the peer belongs to the mesh, if its invite has set an end. */
+  /** When the peer's membership expires, if its invite limited the duration. */
   endOf(peer: PeerId): UnixMs | undefined {
     return this.facts.get(peer)?.endUnixMs
   }
 
-  /** Whether the time of the peer in the mesh is over. */
+  /** Whether the peer's membership has expired. */
   hasEnded(peer: PeerId): boolean {
     return this.ended.has(peer)
   }
@@ -121,7 +121,7 @@ export class MemberRegistry {
     return entry === undefined ? undefined : nodeId(entry.nodeId)
   }
 
-  /** For messages. A stranger is named by its peer id. */
+  /** The name to show in messages. Falls back to the peer id for an unknown peer. */
   nameOf(peer: PeerId): NodeId {
     return this.nodeIdOf(peer) ?? (peer as string as NodeId)
   }
@@ -130,7 +130,7 @@ export class MemberRegistry {
     return this.list().map((entry) => nodeId(entry.nodeId))
   }
 
-  /** The machine whose name a person has typed. @throws CodedError `task.no_such_node` */
+  /** Resolves a machine name that the user entered. @throws CodedError `task.no_such_node` */
   find(typed: string): { readonly peer: PeerId; readonly nodeId: NodeId } {
     const peer = this.peerOf(nameAmong(typed, this.names()) ?? typed)
     if (peer === undefined) throw noSuchNode(typed, this.names())
@@ -141,7 +141,7 @@ export class MemberRegistry {
     return this.list().find((entry) => entry.nodeId === node)?.peer
   }
 
-  /** `listener` is called with entries that are new or have another node id, after they count. */
+  /** `listener` is called with new or renamed entries, after the registry has been updated. */
   onAdded(listener: (added: readonly RosterEntry[]) => void): void {
     this.listeners.push(listener)
   }
@@ -161,7 +161,7 @@ export class MemberRegistry {
    * @param toldBy the member that sent them; `undefined`: they come from the replicated state or from an enrolment.
    */
   add(candidates: readonly RosterEntry[], toldBy?: PeerId): void {
-    // A message of a machine that was just expelled may still be under way.
+    // A message from a machine that was just expelled may still be in flight.
     if (toldBy !== undefined && !(this.isAdmitted(toldBy) && this.isAdmin(toldBy))) return
     const added: RosterEntry[] = []
     for (const entry of candidates) {
@@ -187,10 +187,7 @@ export class MemberRegistry {
     this.tellAdded(added)
   }
 
-  /**
-   * Sets the machines that do not belong to the mesh, whatever their credentials say; replaces the former set.
-   * @param expulsions the orders behind it.
-   */
+  /** Replaces the set of machines that are excluded regardless of their credentials. @param expulsions the orders that exclude them. */
   expel(out: ReadonlySet<PeerId>, expulsions: readonly Expulsion[] = []): void {
     this.change(() => {
       this.out = out
@@ -198,7 +195,7 @@ export class MemberRegistry {
     })
   }
 
-  /** Ends the membership of the machines whose time is over. The owner of the registry calls this again and again. */
+  /** Ends expired memberships. Must be called periodically. */
   endTimes(now: UnixMs, self: PeerId): void {
     const ended = [...this.facts]
       .filter(
@@ -211,10 +208,7 @@ export class MemberRegistry {
     })
   }
 
-  /**
-   * The mesh uses no root key any more. What it has signed counts only if the replicated state has it, so that a stolen
-   * root key admits nobody.
-   */
+  /** Retires the root key. Credentials signed with it are then accepted only from the replicated state, so that a stolen root key admits nobody. */
   endRootKey(): void {
     if (!this.hasRootKey) return
     this.change(() => {
@@ -222,10 +216,7 @@ export class MemberRegistry {
     })
   }
 
-  /**
-   * The leader asks this before it proposes an entry, because the replicated state decides who belongs to the mesh.
-   * @throws CodedError `credential.invalid`
-   */
+  /** The leader calls this before it proposes a roster entry, because the replicated state defines membership. @throws CodedError `credential.invalid` */
   checkAdmission(entry: RosterEntry): void {
     const known = this.entries.get(entry.peer)
     if (known !== undefined && isSame(known, entry)) return
@@ -240,7 +231,7 @@ export class MemberRegistry {
     return this.out.has(peer) || this.ended.has(peer)
   }
 
-  /** Whether an entry counts that only a member has told of. A new machine may not know the issuer yet. */
+  /** Whether an unconfirmed entry is acceptable. An unknown issuer passes, because a new machine may not know all admins yet. */
   private mayBeTold({ issuer }: Facts): boolean {
     return issuer === undefined ? this.hasRootKey : (this.roleOf(issuer) ?? 'admin') === 'admin'
   }
@@ -265,7 +256,7 @@ export class MemberRegistry {
     for (const listener of this.listeners) listener(added)
   }
 
-  /** @param known the present entry of the same peer. @returns `undefined` when it stays. */
+  /** @param known the current entry of the same peer. @returns `undefined` if `entry` is invalid or superseded by `known`. */
   private verified(entry: RosterEntry, known: RosterEntry | undefined): Facts | undefined {
     try {
       const facts = this.init.verify(entry)
@@ -281,7 +272,7 @@ export class MemberRegistry {
     }
   }
 
-  /** Drops the machines that only an expelled machine has told of, and then those that only these have told of. */
+  /** Drops unconfirmed entries that were reported by an expelled machine, directly or transitively. */
   private dropUntold(): void {
     const size = this.entries.size
     const tellers = new Map(this.toldBy)
@@ -336,13 +327,13 @@ export function noSuchNode(node: string, known: readonly string[]): CodedError {
   return new CodedError('task.no_such_node', { node, ...(meant === undefined ? {} : { meant }) })
 }
 
-/** For each machine that is not confirmed, the member that told of it. */
+/** For each unconfirmed machine, the peer that reported it. */
 type Tellers = ReadonlyMap<PeerId, PeerId>
 
 /**
- * Decides whether a machine that a former member has told of stays in the roster (ADR 0047).
- * A worker may know all remaining admins only from the machine that is gone. So they stay if that machine has left by itself. A machine
- * also stays if the expulsion rests on it, because dropping it would bring the expelled one back.
+ * Whether an unconfirmed machine stays in the roster after the peer that reported it is gone (ADR 0047). It stays if that peer left
+ * voluntarily, because a worker may know all remaining admins only through that peer. It also stays if the expulsion's validity depends
+ * on it, because dropping it would readmit the expelled peer.
  */
 function outlastsTeller(peer: PeerId, tellers: Tellers, expulsions: readonly Expulsion[]): boolean {
   const teller = tellers.get(peer)
@@ -353,7 +344,7 @@ function outlastsTeller(peer: PeerId, tellers: Tellers, expulsions: readonly Exp
   return chains.every((chain) => chain.has(teller)) && chains.some((chain) => chain.has(peer))
 }
 
-/** The machine, the member that told of it, the member that told of that one, and so on. */
+/** The machine and its transitive reporters. */
 function chainOf(peer: PeerId, tellers: Tellers): ReadonlySet<PeerId> {
   const chain = new Set([peer])
   for (const link of chain) chain.add(tellers.get(link) ?? link)

@@ -1,7 +1,7 @@
 /**
- * Finds the addresses of members that this node dials in vain. A member that cannot dial this node has no way to tell a new address,
- * so the node asks Tailscale for its peers, and the local network with multicast DNS. What it finds is only dialled: the handshake
- * proves who answers (ADR 0097).
+ * Discovers addresses of peers that this node fails to dial. A peer that cannot dial this node either has no way to announce a new
+ * address, so this node queries Tailscale and multicast DNS. The results are only dial candidates: the handshake authenticates the peer
+ * (ADR 0097).
  */
 import { hash } from 'node:crypto'
 import { isIPv4 } from 'node:net'
@@ -19,9 +19,9 @@ import type { AddressTable } from './address-table.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
 const POLL_MS = 2000
-/** While a member is missing. */
+/** The search interval while a peer is unreachable. */
 const SEARCH_MS = 6000
-/** While none is, only Tailscale is asked, for `populi status`. */
+/** The interval while all peers are reachable. Only Tailscale is queried then, for `populi status`. */
 const IDLE_MS = 60_000
 const ANSWER_MS = 400
 
@@ -34,7 +34,7 @@ interface MemberSearchInit {
   readonly isolation: { isCut(): boolean }
   readonly scheduler: Scheduler
   readonly logger: Logger
-  /** `addressesOf` may have another answer. */
+  /** Called when the result of `addressesOf` may have changed. */
   readonly onChanged: () => void
 }
 
@@ -79,7 +79,7 @@ export class MemberSearch {
     ]
   }
 
-  /** Those of `peer.addresses`. */
+  /** The peer's addresses from the `peer.addresses` setting. */
   givenAddressesOf(peer: PeerId): readonly string[] {
     const { config, registry } = this.init
     return config.memberAddresses
@@ -110,7 +110,7 @@ export class MemberSearch {
   /** The port on which the member has last listened. */
   portOf(peer: PeerId): number {
     const endpoints = this.init.addresses.newestOf(peer).flatMap((address) => endpointOf(address) ?? [])
-    // Announced addresses come first, and may have the port of a router.
+    // Take the last address: announced ones come first, and may have a router's port.
     return endpoints.at(-1)?.port ?? SETTINGS.peerPort.default
   }
 
@@ -129,7 +129,7 @@ export class MemberSearch {
     void this.search(missing, local)
   }
 
-  /** Answers on the local networks on which the node listens. */
+  /** Answers multicast DNS queries on the local networks on which the node listens. */
   private answer(places: readonly Place[]): void {
     const wanted = JSON.stringify(places)
     if (wanted === this.answering?.places) return
@@ -139,7 +139,7 @@ export class MemberSearch {
     this.answering = { places: wanted, stop: answerSearches(service, logger) }
   }
 
-  /** Asks only on networks on which a missing member has had an address. */
+  /** Sends multicast DNS queries, only on networks where an unreachable peer has had an address. */
   private async search(missing: readonly PeerId[], local: ReadonlyMap<string, string>): Promise<void> {
     const { addresses, scheduler, logger, onChanged } = this.init
     const hosts = missing
@@ -164,7 +164,7 @@ export class MemberSearch {
     stop()
   }
 
-  /** Only members can compute these names. A label of a service has at most 15 characters. */
+  /** Hashed with the scope id, so only nodes of this mesh can compute the name. A service label has at most 15 characters. */
   private nameOf(what: string): string {
     return hash('sha256', `populi/member-search ${this.init.identity.scopeId} ${what}`).slice(0, 15)
   }
@@ -188,11 +188,11 @@ interface KnownMember {
   readonly name: NodeId
   /** Empty when it is not known. */
   readonly hostname: string
-  /** The hosts of all addresses that the member has told. */
+  /** The hosts of all addresses that the node has announced. */
   readonly hosts: readonly (string | undefined)[]
 }
 
-/** An address that the member has told decides. Else its name does, and machines of the own account go before those of others. */
+/** Finds a node in the tailnet by its announced addresses, else by name, preferring machines of the same Tailscale account. */
 export function matchMachines({ self, peers }: Tailnet, member: KnownMember): readonly TailnetMachine[] {
   const told = peers.filter(({ addresses }) => addresses.some((host) => member.hosts.includes(host)))
   const names = [member.name, ...(member.hostname === '' ? [] : [nodeIdOfHost(member.hostname)])]
@@ -200,7 +200,7 @@ export function matchMachines({ self, peers }: Tailnet, member: KnownMember): re
     [hostName, dnsName].some((name) => name !== '' && names.includes(nodeIdOfHost(name))),
   )
   const own = namesakes.filter(({ userId }) => userId === self?.userId)
-  // A machine that has logged in again has a new address, and its old entry stays in the list.
+  // If the address matches are offline, try names too: a new Tailscale login changes the address and leaves a stale entry.
   const best = told.some(({ isOnline }) => isOnline) ? told : [...told, ...(own.length > 0 ? own : namesakes)]
   return [...new Set(best)]
     .toSorted((one, other) => Number(other.isOnline) - Number(one.isOnline))

@@ -1,13 +1,12 @@
 /**
- * Drives the membership core: passes gossip, messages, connections, the roster and time to it, and carries out its
- * decisions.
+ * Drives the membership core: feeds it gossip, messages, connections, the roster and time, and carries out its decisions.
  *
- * The core says when it wants to be called next (`dueAt`), and one timer is kept for the earliest such time. When a
- * call comes late, the core learns from that that this process was away. Effects are carried out in the order of the
- * decisions, also when an effect closes a connection and so leads to the next decision.
+ * The core reports its next deadline (`dueAt`), and one timer is kept for the earliest deadline. From a late tick the core infers that
+ * this process was paused. Effects are carried out in decision order, even when an effect closes a connection and so triggers another
+ * decision.
  *
- * The codec checks every message before the core sees it. A malformed message, or one of a kind that only a newer
- * version knows, is refused, counted by its code, and changes nothing.
+ * The codec validates every message before the core sees it. A malformed message, or one of a kind that only a newer version knows, is
+ * dropped and counted by error code.
  */
 import {
   type BootMs,
@@ -45,7 +44,7 @@ import type { MemberRegistry } from './member-registry.ts'
 
 /** How soon a change of this node's own record is noticed, for instance of its running tasks or its addresses. */
 const RECORD_POLL_MS = 1000
-/** In practice something is always due sooner, and the runtime's timers must not overflow. */
+/** Caps the timer delay to avoid overflow. In practice something is always due sooner. */
 const POLL_MS_MAX = 60_000
 
 interface MembershipDriverInit {
@@ -55,13 +54,13 @@ interface MembershipDriverInit {
   readonly scheduler: Scheduler
   readonly random: Random
   readonly logger: Logger
-  /** Higher than in every earlier run of this node, and on disk. */
+  /** The generation of this run: persisted, and higher than that of every earlier run. */
   readonly life: number
-  /** Resolves when the number is on disk. */
+  /** Resolves when the generation is on disk. */
   readonly keepGeneration: (life: number) => Promise<void>
   readonly options: MembershipOptions
   readonly farOptions?: MembershipOptions
-  /** The clock that ends the membership of machines that were invited for a time. */
+  /** The authority's clock, which decides when time-limited memberships expire. */
   readonly authorityNow: () => UnixMs
   readonly signer: RecordSigner
   readonly links: LinkWatch
@@ -69,7 +68,7 @@ interface MembershipDriverInit {
   readonly ownRecord: () => NodeRecord
   /** Called with the new record of another member, which may name better addresses than the known ones. */
   readonly onRecord: (peer: PeerId, record: NodeRecord) => void
-  /** Admin orders use the same topic and do not concern the member table. */
+  /** Receives admin orders, which share the gossip topic but bypass the membership core. */
   readonly onOrders: (from: PeerId, message: OrdersGossip) => void
   readonly onChanged: (change: MemberChanged) => void
   readonly fatal: (error: CodedError) => void
@@ -83,7 +82,7 @@ export class MembershipDriver {
   private readonly watchers: ((peer: PeerId) => void)[] = []
   private readonly core: Membership
   private isDraining = false
-  /** Effects wait until the new number of this run is on disk. */
+  /** True while effects wait for a new generation to be persisted. */
   private isHeld = false
   private armed: { readonly at: BootMs; readonly cancel: StopTimer } | undefined
   private cancelPoll: StopTimer | undefined
@@ -129,7 +128,7 @@ export class MembershipDriver {
     return this.core.localHealth
   }
 
-  /** Whether the peer has said who it is and can be asked. One without a connection counts while membership says that it is alive. */
+  /** Whether requests can be sent to the peer: it is connected and has announced itself, or it is `alive` and can be dialled. */
   isThere(peer: PeerId): boolean {
     const { transport } = this.init
     const status = this.member(peer)?.status ?? 'unseen'
@@ -156,7 +155,7 @@ export class MembershipDriver {
     })
   }
 
-  /** Says goodbye, so that the other nodes need not suspect this one. */
+  /** Announces that this node is leaving, so that peers do not mark it `suspect`. */
   stop(): void {
     this.cancelPoll?.()
     this.step({ type: 'leave' })
@@ -196,10 +195,7 @@ export class MembershipDriver {
     }
   }
 
-  /**
-   * Announces the record when something in it has changed. Counters travel with the next heartbeat, and a new time
-   * alone is not a change.
-   */
+  /** Announces this node's record if it has changed. Counter changes wait for the next heartbeat, and timestamps are ignored. */
   refreshRecord(): void {
     const record = this.init.ownRecord()
     const { memory_free_bytes, gpu_free_mib, amd_gpu_free_mib, files_room_bytes, other_use, ...rest } = record
@@ -233,7 +229,7 @@ export class MembershipDriver {
     this.drain()
   }
 
-  /** Never runs within itself: an effect can lead to the next decision. */
+  /** Guards against re-entry, because an effect can trigger another decision. */
   private drain(): void {
     if (this.isDraining) return
     this.isDraining = true
@@ -322,8 +318,8 @@ export class MembershipDriver {
   }
 
   /**
-   * The mesh remembers a higher number for this node's run than its disk does, and the core has taken one above that.
-   * It must be on disk before any other effect is carried out, so that no number is ever used twice.
+   * Persists the generation that the core chose after finding that the mesh knows a higher one than the disk. All other effects wait for
+   * the write, so that no generation is ever reused.
    */
   private async takeGeneration(life: number): Promise<void> {
     this.init.logger.warn({ life }, 'the mesh remembers a later start of this node than its disk does')

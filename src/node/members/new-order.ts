@@ -1,7 +1,7 @@
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { OrderStatement } from '../../membership/index.ts'
 
-/** An order that this node is asked to give in its own name. */
+/** An admin order that this node is asked to issue. */
 export type NewOrder = Pick<OrderStatement, 'subject' | 'on' | 'reason'> &
   (
     | { readonly field: 'quarantine' | 'retire' | 'expel' | 'freeze' }
@@ -12,7 +12,7 @@ export type NewOrder = Pick<OrderStatement, 'subject' | 'on' | 'reason'> &
       }
   )
 
-/** An order that would end before it begins is a mistake in typing. */
+/** Rejects end times in the past, which are probably typos, and those too far in the future. */
 export function checkTimes(wanted: NewOrder, now: number): void {
   if (wanted.field !== 'maintenance') return
   for (const [field, value] of [

@@ -1,7 +1,4 @@
-/**
- * How admin orders reach the authority: a holder that may not work gets no lease and keeps none. It may always return
- * one.
- */
+/** Enforces admin orders at the authority: a blocked node cannot acquire or keep a lease, but may always release one. */
 import type { ClientCommand } from '../../authority/index.ts'
 import { CodedError, type ErrorCode, type PeerId, type UnixMs } from '../../base/index.ts'
 import { type AdminState, type Blocker, blockerOf, endOf } from '../../membership/index.ts'
@@ -25,8 +22,8 @@ interface OrdersInForce {
 }
 
 /**
- * The leader calls this before it proposes a command, so that neither an old worker nor a submitter that has not heard
- * of an order gets around it. It needs no quorum and no log entry, because orders are not part of the replicated state.
+ * The leader calls this before it proposes a command, so that neither an old worker nor a submitter that has missed an order can bypass
+ * it. The check needs no quorum or log entry, because orders are not part of the replicated state.
  * @throws CodedError `lease.holder_quarantined`, `lease.holder_retired`, `lease.holder_in_maintenance`
  */
 export function refuseBarredHolder(from: PeerId, command: ClientCommand, orders: OrdersInForce): void {

@@ -1,10 +1,10 @@
 /**
- * Decides whether a received order counts, by comparing it with what this node knows of its issuer. Cheap checks come
- * first and the signature last, so that a flood of invalid orders costs no cryptography.
+ * Validates a received admin order against what this node knows of its issuer. Cheap checks come first and the signature last, so that a
+ * flood of invalid orders costs no cryptography.
  *
- * An issuer or subject that this node does not know *yet* is not an offence. The roster and orders travel separately,
- * so an order may arrive before the credential of the node that it is about. Such an order is left out, and asked for
- * again when the roster has grown. Whether an expelled issuer still counts is decided in the order table.
+ * An unknown issuer or subject is not an error. The roster and orders propagate separately, so an order may arrive before the credential
+ * of its subject. Such an order is skipped, and requested again when the roster grows. The order table decides whether the orders of an
+ * expelled issuer still apply.
  */
 
 import { CodedError, LIMITS, type PeerId, type ScopeId } from '../../base/index.ts'

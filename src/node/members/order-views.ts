@@ -1,4 +1,4 @@
-/** Admin orders as they appear in a node's record and to people. */
+/** Converts admin orders to node record fields and user-facing views. */
 
 import type { NodeId, PeerId, UnixMs } from '../../base/index.ts'
 import { type AdminState, isFrozen, type NodeRecord, type Order } from '../../membership/index.ts'
@@ -22,7 +22,7 @@ export function ownOrderFields({
   }
 }
 
-/** @param record the node's own record; `undefined` when nothing was ever heard of it. */
+/** @param record the node's own record; `undefined` if none was ever received. */
 export function nodeOrdersView(adminState: AdminState, record: NodeRecord | undefined): NodeOrdersView {
   const { isQuarantined: quarantined, isRetired: retired, maintenance } = adminState
   const own = ownOrderFields(adminState)
@@ -57,7 +57,7 @@ export function orderView(
   }
 }
 
-/** A span becomes a time by the clock of the node that gives the order, so that every node means the same moment. */
+/** Converts durations to absolute times by the issuer's clock, so that all nodes use the same deadline. */
 export function newOrder(subject: PeerId, request: OrderRequest, nowUnixMs: number): NewOrder {
   const { field, on, reason, until, drainMs } = request
   if (field !== 'maintenance') return { subject, field, on, reason }

@@ -1,12 +1,12 @@
 /**
- * Admin orders at this node (promise P5). It judges received orders, stores the ones that hold, passes them on, gives
- * new ones in the name of this node, and tells the other parts how they affect a node.
+ * Handles admin orders on this node (promise P5): validates received orders, stores those in force, forwards them, issues new ones, and
+ * provides each node's admin state.
  *
- * None of this waits for the authority: an order counts at each node as soon as it arrives, whether or not a quorum can
- * be reached. Orders travel in three ways. The issuer publishes the order on the gossip topic. It also sends the order
- * to every connected peer, because gossip between peers that have just met is often lost. And nodes compare their
- * orders whenever they meet. An order that a node learns in such a comparison may be new to its whole side of a healed
- * partition, so the node publishes it after a random pause, unless another node has done so by then.
+ * None of this waits for the authority: an order takes effect on each node as soon as it arrives, with or without a quorum. Orders
+ * propagate in three ways. The issuer publishes the order on the gossip topic. It also sends the order to every connected peer, because
+ * gossip between newly connected peers is often lost. And nodes reconcile their orders whenever they connect. An order learned by
+ * reconciliation may be new to this whole side of a healed partition, so the node publishes it after a random delay, unless another node
+ * has done so by then.
  */
 
 import type { ClientCommand } from '../../authority/index.ts'
@@ -46,15 +46,9 @@ import { refuseBarredHolder } from './order-bars.ts'
 import { judgeOrder, type Objection, type OrderJudgeInit, rolesForOrder, tryRead } from './order-judge.ts'
 import { OrdersExchange } from './orders-exchange.ts'
 
-/**
- * The longest time for which an order stays unknown when the other ways have failed. It is about as long as a person
- * waits before looking again.
- */
+/** The reconciliation interval, which bounds the delay of an order that gossip and direct delivery missed. About as long as a user waits before checking again. */
 const COMPARE_EVERY_MS = 30_000
-/**
- * Long enough that most nodes hear the first relay before they would send their own, and short compared with the 5 s
- * that an order may take.
- */
+/** The maximum relay jitter: long enough for the first relay to suppress most others, and well below the 5 s that an order may take. */
 const RELAY_SPREAD_MS = 500
 /**
  * Each kind of refusal is logged at most once a second, with a count, so that a peer that keeps sending invalid orders
@@ -62,7 +56,7 @@ const RELAY_SPREAD_MS = 500
  */
 const AUDIT_EVERY_MS = 1000
 
-/** Besides the judge's objections: the order cannot be read, a later one holds, or the limit of orders is reached. */
+/** An `Objection`, or: the order is unreadable, a newer order supersedes it, or the order table is full. */
 type Refusal = Objection | 'malformed' | 'older' | 'full'
 
 export interface OrdersDriverInit extends OrderJudgeInit {
@@ -76,7 +70,7 @@ export interface OrdersDriverInit extends OrderJudgeInit {
   readonly random: Random
   readonly logger: Logger
   readonly events: EventSink
-  /** The orders from disk. They were judged when they arrived. */
+  /** The orders loaded from disk. They were validated on arrival. */
   readonly saved: readonly SignedOrder[]
   readonly save: (orders: readonly SignedOrder[]) => Promise<void>
   readonly legacy: LegacySubjects
@@ -92,9 +86,9 @@ export class OrdersDriver {
   private readonly registry: OrderTable
   private readonly exchange: OrdersExchange
   private readonly refusals = new Map<Refusal, { count: number; saidAt: number }>()
-  /** Orders to publish, unless another node publishes them first; by the text of their ids. */
+  /** Orders to publish unless another node does so first, keyed by hex order id. */
   private readonly relays = new Map<string, SignedOrder>()
-  /** An order was left out because its issuer or subject is not in the roster. */
+  /** True if an order was skipped because its issuer or subject is not in the roster. */
   private lacksRoster = false
   private saving: Promise<void> = Promise.resolve()
   private nextSave: Promise<void> | undefined
@@ -144,7 +138,7 @@ export class OrdersDriver {
     this.cancelCompare?.()
   }
 
-  /** How the known orders affect a node now. */
+  /** A node's current admin state. An expired membership counts as retirement. */
   readonly adminState = (subject: PeerId): AdminState => {
     const adminState = this.registry.adminState(subject, this.init.clock.wall())
     return this.init.roster.hasEnded(subject) ? { ...adminState, isRetired: true } : adminState
@@ -167,7 +161,7 @@ export class OrdersDriver {
     })
   }
 
-  /** The newest order about one field of a node, which may be one that lifts another. */
+  /** The newest order about one field of a node, whether it sets or clears that field. */
   readonly says = (subject: PeerId, field: OrderField): OrderStatement | undefined =>
     this.registry.says(subject, field)
 
@@ -175,12 +169,12 @@ export class OrdersDriver {
     return this.registry.list()
   }
 
-  /** All expulsions that this node knows, including those that do not count. */
+  /** All expulsions that this node knows, including those that are not in effect. */
   expulsions(): readonly Expulsion[] {
     return this.registry.expulsions()
   }
 
-  /** Whether the machine is expelled, or its time in the mesh is over. */
+  /** Whether the machine is expelled or its membership has expired. */
   readonly isOut = (peer: PeerId): boolean => this.registry.isOut(peer) || this.init.roster.hasEnded(peer)
 
   /** Whether the machine has expelled itself. */
@@ -200,7 +194,7 @@ export class OrdersDriver {
   }
 
   /**
-   * Gives an order in the name of this node. It counts here at once; resolves when it is on disk and was sent.
+   * Issues an order as this node. It applies locally at once; resolves when it is persisted and sent.
    * @throws CodedError `role.not_allowed`, `input.invalid`, `limit.exceeded`, `store.write_failed`
    */
   async give(wanted: NewOrder): Promise<Order> {
@@ -218,7 +212,7 @@ export class OrdersDriver {
     return { order, having: [...having] }
   }
 
-  /** Legacy nodes have left, so the orders about them are removed. */
+  /** Removes the orders about legacy nodes that have left. */
   forgetGone(): void {
     const gone = new Set(
       this.registry
@@ -271,7 +265,7 @@ export class OrdersDriver {
     const updates: Order[] = []
     for (const signed of orders) {
       const outcome = this.admit(from, signed)
-      // A peer that checks the orders it passes on never sends a forged one, so its other signatures are not checked.
+      // An honest peer never forwards a forged order, so drop the rest of the batch without verifying it.
       if (outcome === 'forged') break
       if (outcome !== undefined) updates.push(outcome)
     }
@@ -281,7 +275,7 @@ export class OrdersDriver {
     return updates
   }
 
-  /** A machine that has left still knows itself. */
+  /** Applies expulsions to the roster. This node stays in its own roster even after it has left. */
   private expel(): void {
     const { roster, transport } = this.init
     do
@@ -290,7 +284,7 @@ export class OrdersDriver {
         this.registry.expulsions(),
       )
     while (
-      // The roster has dropped machines that only an expelled one had told of, and their expulsions end with them.
+      // Repeat, because the roster may have dropped unconfirmed machines, which voids the expulsions that they issued.
       this.registry.judge()
     )
   }

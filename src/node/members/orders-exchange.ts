@@ -50,16 +50,16 @@ const orders = z.array(signedOrderSchema).max(LIMITS.ordersPerMessageMax)
 const COMPARE = peerRequest('orders.compare', {
   roles: ALL,
   input: z.object({ digest }),
-  // Without rows, the digests are equal.
+  // `rows` is absent when the digests match.
   output: z.object({ rows: rows.optional() }),
 })
 const FETCH = peerRequest('orders.fetch', {
   roles: ALL,
   input: z.object({ rows }),
-  // `more`: the asked node has further orders that the asking one lacks.
+  // `more`: the responder has further orders that the requester lacks.
   output: z.object({ orders, more: z.boolean() }),
 })
-/** `fresh`: the issuer is sending a new order. Otherwise the order is known to one side of a comparison and new to the other. */
+/** `fresh` is true when the issuer sends a new order, and false during reconciliation. */
 const TELL = peerRequest('orders.tell', {
   roles: ALL,
   input: z.object({ orders, fresh: z.boolean() }),
@@ -71,7 +71,7 @@ interface OrdersExchangeInit {
   readonly transport: Transport
   readonly logger: Logger
   readonly registry: OrderTable
-  /** Judges and stores the orders of a peer. @returns how many of them were new. */
+  /** Validates and stores a peer's orders. @returns how many of them were new. */
   readonly take: (from: PeerId, orders: readonly SignedOrder[], how: 'fresh' | 'exchanged') => number
 }
 
@@ -96,7 +96,7 @@ export class OrdersExchange {
     })
   }
 
-  /** After this both nodes have the same orders. Does not throw: a peer that is not reached now is met again. */
+  /** Reconciles orders with the peer. Never throws: after a failure, a later reconciliation catches up. */
   async meet(peer: PeerId): Promise<void> {
     if (this.meeting.has(peer)) return
     this.meeting.add(peer)
@@ -110,8 +110,8 @@ export class OrdersExchange {
   }
 
   /**
-   * Sends the order to every connected peer; resolves when each has answered or failed to. A peer that missed it is met
-   * again.
+   * Sends the order to every connected peer; resolves when each has answered or failed. A peer that misses it catches up by
+   * reconciliation.
    * @param onTaken called with each peer that has answered.
    */
   async tell(signed: SignedOrder, onTaken: (peer: PeerId) => void): Promise<void> {
@@ -133,7 +133,7 @@ export class OrdersExchange {
       await this.send(peer, lacking.slice(at, at + LIMITS.ordersPerMessageMax), false)
     for (let more = registry.lacksSomeOf(theirs); more; ) {
       const answer = await rpc.request(peer, FETCH, { rows: packed(registry.rows()) }, TIMEOUT_MS)
-      // If all were refused here, the same orders would come again for ever.
+      // Stop when no order was accepted, or the same rejected orders would be fetched forever.
       more = take(peer, answer.orders, 'exchanged') > 0 && answer.more
     }
   }

@@ -1,4 +1,4 @@
-/** Says in the record of this node whether leases can rely on its boot clock (ADR 0090). */
+/** Reports in this node's record whether its boot clock is reliable enough for leases (ADR 0090). */
 
 import { type Clock, LIMITS, type Logger, type PeerId } from '../../base/index.ts'
 import { ClockCheck, type ClockSample, hasUnreliableClock, type NodeRecord } from '../../membership/index.ts'
@@ -43,7 +43,7 @@ export class OwnClock {
       this.init.logger.warn({ fault }, 'the boot clock of this machine disagrees with those of the others')
   }
 
-  /** How much longer this node waits for a lease that it has given. */
+  /** The drift margin that this node adds when it waits for a worker's lease to expire. */
   get driftRatio(): number {
     return this.doubt === 'ahead' ? LIMITS.driftRatioMax : this.init.config.driftRatio
   }
@@ -59,7 +59,7 @@ export class OwnClock {
     return config.leaseClock === 'reliable' ? undefined : config.leaseClock
   }
 
-  /** A machine with fewer rights must not be able to keep tasks from this one. */
+  /** Only admins serve as clock references, so that a less privileged machine cannot stop this node from getting tasks. */
   private readonly isWitness = (peer: PeerId): boolean => {
     const { transport, registry } = this.init
     const { record } = this.node.membership.member(peer) ?? {}

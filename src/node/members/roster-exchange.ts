@@ -1,8 +1,7 @@
 /**
- * Brings the same roster to every node. On every new connection a node asks the other for the entries that it lacks,
- * and a node that learns of a new machine tells its peers at once. A node that was away therefore learns of new
- * machines from any peer that it knows. A node passes on only machines that its own replicated state has, or that it got
- * when it joined, so that a machine without a place there becomes known to nobody else (ADR 0047).
+ * Synchronises the roster between nodes. On every new connection a node requests the entries that it lacks, and a node that learns of a
+ * new machine notifies its peers at once. A node that was offline therefore catches up from any peer that it knows. Only entries from the
+ * local replicated state or from enrolment are forwarded, so that unconfirmed entries do not spread (ADR 0047).
  */
 
 import { z } from 'zod'
@@ -26,16 +25,16 @@ const requestSchema = z.object({
    * that it knows.
    */
   nodeIds: idsSchema.optional(),
-  /** Asks also for machines that only another member has told of. A restore looks for them, and admits none. */
+  /** Also requests unconfirmed entries (see `toldBy`). A restore searches for those machines, but does not admit them. */
   withTold: z.boolean().optional(),
 })
 const entriesSchema = z.object({
   entries: z.array(rosterEntrySchema).max(ENTRIES_MAX),
-  /** The asked node has further entries that the asking one lacks. */
+  /** The responder has further entries that the requester lacks. */
   more: z.boolean(),
 })
 
-/** Answered with the entries that the asked node has and the request lacks. */
+/** Returns the roster entries that the requester lacks. */
 export const LIST_ROSTER = peerRequest('roster.list', {
   roles: ALL,
   input: requestSchema,
@@ -59,7 +58,7 @@ export class RosterExchange {
       const isKnown = ({ peer }: RosterEntry): boolean => nodeIdOf.has(peer)
       const isRenamed = ({ peer, nodeId }: RosterEntry): boolean => (nodeIdOf.get(peer) ?? nodeId) !== nodeId
       const all = this.registry.list().filter(({ peer }) => withTold || this.registry.isConfirmed(peer))
-      // A machine that gave its node id up comes before the machine that has the id today.
+      // Renamed machines come first, so that a node id is released before its new holder is added.
       const missing = [...all.filter(isRenamed), ...all.filter((entry) => !isKnown(entry))]
       return { entries: missing.slice(0, ENTRIES_MAX), more: missing.length > ENTRIES_MAX }
     })
@@ -68,7 +67,7 @@ export class RosterExchange {
       if (type === 'connected') void this.pull(peer)
     })
     init.registry.onAdded((added) => this.tell(added.filter(({ peer }) => this.registry.isConfirmed(peer))))
-    // An expelled machine may have been the first to tell of a machine that does belong to the mesh.
+    // Fetch again: legitimate entries may have been dropped because an expelled machine had reported them.
     init.registry.onGone(() => {
       for (const peer of init.transport.connectedPeers()) void this.pull(peer)
     })

@@ -1,4 +1,4 @@
-/** The labels, fleet role and kinds of GPUs that each machine had last. They are on disk, because they matter while it is gone. */
+/** The last known labels, fleet role and GPU kinds of each machine. Persisted, because they are needed while the machine is offline. */
 import { z } from 'zod'
 import {
   CodedError,
@@ -58,7 +58,7 @@ export class TraitTable {
     return this.known.get(peer)?.gpuKinds
   }
 
-  /** Also for machines that have left or were expelled. @throws CodedError `input.invalid`, `enrol.never_seen` */
+  /** Looks up a machine's role and traits by name, even if it has left or was expelled. @throws CodedError `input.invalid`, `enrol.never_seen` */
   of(typed: string): { readonly role: Role; readonly traits: Traits } {
     const all = this.roster.everyone()
     const names = all.map(({ nodeId }) => nodeId)

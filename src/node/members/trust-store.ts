@@ -1,4 +1,4 @@
-/** The submitters whose tasks run here without a sandbox. They are stored by key, because a joining machine chooses its own name. */
+/** The submitters whose tasks run here without a sandbox. Stored by peer id, because a joining machine chooses its own name. */
 
 import { z } from 'zod'
 import { encode, type Logger, type PeerId, peerId } from '../../base/index.ts'
@@ -8,7 +8,7 @@ const KEY = 'trusted-submitters'
 
 const peerSchema = z.string().transform((text): PeerId => peerId(text))
 
-/** `undefined` in a data directory of a version that confined nobody. */
+/** Returns `undefined` for a data directory written by a version that did not sandbox tasks. */
 export const loadTrusted = (meta: MetaStore, logger: Logger): readonly PeerId[] | undefined =>
   meta.get(KEY) && savedItems(meta, KEY, peerSchema, 'trusted submitter', logger)
 

@@ -13,7 +13,7 @@ interface Parts {
   readonly worker: Worker
 }
 
-/** Tells the other parts of this node what an applied log entry means for them. */
+/** Dispatches the event of an applied log entry to the other components of this node. */
 export function spreadUpdate(
   event: AuthorityEvent,
   { machine, registry, orders, submitter, worker }: Parts,

@@ -1,4 +1,4 @@
-/** `populi expel` and `populi leave` at the node where they are typed. The orders themselves do the work at every node (ADR 0047). */
+/** Implements `populi expel` and `populi leave` on the node that receives the command. The orders that it issues take effect on every node (ADR 0047). */
 
 import { expirySpanMs } from '../../authority/index.ts'
 import { type Clock, CodedError, LIMITS, type NodeId, type PeerId, type UnixMs } from '../../base/index.ts'
@@ -13,7 +13,7 @@ import type { MeshNode } from './mesh-node.ts'
 
 /** How long the command waits for machines to confirm. */
 const CONFIRM_MS = 2000
-/** How long a machine that leaves waits for another one to take its vote. */
+/** How long a leaving voter waits to be replaced by another machine. */
 const REPLACE_MS = 15_000
 const POLL_MS = 100
 const NEWCOMER_MS = 7 * 24 * 3_600_000
@@ -62,7 +62,7 @@ export class Expelling {
     const others = this.others(subjects)
     const effects = this.effectsOf(subjects)
     const about = { on: true, reason: undefined }
-    // Older versions know no expulsions, but obey this. After it has left, a machine can give no orders.
+    // Older versions ignore expulsions but obey `retire`. It is issued first, because a machine that has left cannot issue orders.
     if (isLeaving) await node.orders.give({ ...about, subject: identity.peerId, field: 'retire' })
     const told = await Promise.all(
       subjects.map(async (subject) => {
@@ -158,7 +158,7 @@ export class Expelling {
       .slice(0, NEWCOMERS_MAX)
   }
 
-  /** Machines that are out now and would be in again. */
+  /** Expelled machines that expelling `subjects` would readmit. */
   private returning(subjects: readonly PeerId[]): readonly NodeId[] {
     const { node, identity } = this.init
     const self = identity.peerId
@@ -170,7 +170,7 @@ export class Expelling {
       .map((peer) => this.init.registry.nameOf(peer))
   }
 
-  /** The members that should hear of it, whether they are on or not. */
+  /** The nodes that should learn of the expulsion, online or not. */
   private others(subjects: readonly PeerId[]): readonly MemberView[] {
     const { membership, orders } = this.init.node
     return membership
@@ -178,7 +178,7 @@ export class Expelling {
       .filter(({ self, peer }) => !self && !subjects.includes(peer) && !orders.adminState(peer).isRetired)
   }
 
-  /** The things that end with the expulsion. They are looked up before, because they end at once. */
+  /** What the expulsion affects. Must be called before the expulsion, which ends tasks and invites at once. */
   private effectsOf(
     subjects: readonly PeerId[],
   ): Pick<ExpulsionView, 'tasks' | 'invites' | 'leasesEndInMs' | 'orders' | 'returning'> {
@@ -202,8 +202,8 @@ export class Expelling {
   }
 
   /**
-   * The others do not listen to a machine that was expelled itself, and it need not know that. Then the owner has to repeat
-   * the command on a machine that the others believe.
+   * Whether the other nodes accept the expulsion. They ignore this machine if it was itself expelled, possibly without knowing. The owner
+   * must then repeat the command on a machine that they trust.
    */
   private reach(
     subjects: readonly PeerId[],
@@ -250,7 +250,7 @@ export class Expelling {
   private async handVoteOver(self: PeerId): Promise<void> {
     const { node, scheduler, clock } = this.init
     const before = this.voters()
-    // The vote of a retired machine is replaced without delay, but that takes a majority in which it still counts.
+    // Retire first: a retired voter is replaced at once, and still counts toward the quorum that its replacement needs.
     await node.orders.give({ subject: self, field: 'retire', on: true, reason: undefined })
     const canAdmit = (peer: PeerId): boolean => before.includes(peer) || node.rootKeys.canAdmit(peer)
     const isReplaced = (): boolean => !this.voters().includes(self) && this.voters().some(canAdmit)
@@ -262,7 +262,7 @@ export class Expelling {
     return this.init.node.core.status.committedConfiguration.voters
   }
 
-  /** A machine that does not follow the log knows no voters, and asks nobody for them now. */
+  /** Whether a quorum remains without `subjects`. A node that follows no log knows no voters, and assumes so without asking. */
   private votesWithout(subjects: readonly PeerId[]): Pick<ExpulsionView, 'votes' | 'missingVoters'> {
     const { node, identity } = this.init
     const voters = this.voters()

@@ -8,7 +8,7 @@ import type { OrdersDriver } from '../members/orders-driver.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 
-/** For how long a machine that leaves by itself can still hear that the others know it. */
+/** How long connections to a voluntarily leaving machine stay open, so that it can receive its peers' confirmations. */
 export const GOODBYE_MS = 500
 
 interface EffectsInit {
@@ -27,7 +27,7 @@ interface Parts {
   readonly orders: OrdersDriver
 }
 
-/** Carries out at this node what follows when machines do not belong to the mesh any more. */
+/** Applies the local consequences when machines are removed from the mesh. */
 export function followExpulsions(
   { transport, scheduler, registry, logger, stores }: EffectsInit,
   node: Parts,
@@ -51,7 +51,7 @@ export function followExpulsions(
   registry.onGone((gone) => {
     gone.forEach(part)
     duties.heard()
-    // An expelled machine may have been the last one to tell of a machine that the replicated state has, too.
+    // Restore entries of the replicated state that were dropped because an expelled machine had last reported them.
     registry.add(machine.roster())
   })
   registry.add(machine.roster())

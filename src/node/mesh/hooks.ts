@@ -1,4 +1,4 @@
-/** The points at which a feature plugs into the core. The core calls each hook of all features in the order of their list. */
+/** The points at which a feature plugs into the core. Hooks are called in the order of the feature list. */
 
 import type { Socket } from 'node:net'
 import type { AuthorityEvent } from '../../authority/index.ts'
@@ -25,10 +25,10 @@ export interface Hooks {
   readonly onWorkStart?: () => void
   /** The node stops, and is about to end its tasks. Called in reverse order. */
   readonly onWorkStop?: () => void
-  /** Remote work was switched off, also for tasks that run. */
+  /** Remote work was switched off, including for running tasks. */
   readonly onRemoteWorkEnded?: () => void
 
-  /** Role, leader or progress may have changed. */
+  /** The Raft role, leader or log progress may have changed. */
   readonly onAuthorityChanged?: (leads: boolean) => void
   readonly onAuthorityEvent?: (event: AuthorityEvent) => void
   /** Called regularly while this node leads. */
@@ -41,17 +41,17 @@ export interface Hooks {
   /** Sentences for `populi status`. */
   readonly warnings?: () => readonly string[]
   readonly problems?: () => readonly BannerView[]
-  /** Risks that are no faults, for `populi doctor`. */
+  /** Risks that are not faults, for `populi doctor`. */
   readonly cautions?: () => readonly string[]
   readonly metrics?: () => readonly Family[]
   /** The URLs on which the feature listens. */
   readonly urls?: () => readonly string[]
   /** Routes of the HTTP façade. */
   readonly facade?: Pick<FacadeParts, 'legacy' | 'metrics' | 'isOwnAccount' | 'refusal' | 'onRequest'>
-  /** Called again and again while a waiting task needs these GPUs of a peer. */
+  /** Called repeatedly while a waiting task needs these GPUs of a peer. */
   readonly onGpusWanted?: (peer: PeerId, uuids: readonly string[]) => void
   readonly losesLongMessagesTo?: (peer: PeerId) => boolean
-  /** Whether this node runs the scheduled tasks that this machine has written. */
+  /** Whether this node runs the schedules that `author` created. */
   readonly runsSchedulesOf?: (author: PeerId) => boolean
 
   /** Checks or changes a request of `run` or `submit`. A dry run and a keeper call it again. @throws CodedError */
@@ -59,20 +59,20 @@ export interface Hooks {
   readonly filter?: PlacementFilter
   readonly prestart?: Prestart
 
-  /** Answers a call about a task that is not in this node's journal. The first feature that returns a promise has it. */
+  /** Answers a call about a task that is not in this node's journal. The first feature to return a promise handles the call. */
   readonly answerForTask?: (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
-  /** Tasks that were typed here and belong to another machine. */
+  /** Tasks that were submitted here and handed over to another machine. */
   readonly handedTasks?: () => readonly TaskView[]
   /** The journal is about to drop these ended tasks. */
   readonly onTasksForgotten?: (records: readonly TaskRecord[]) => void
 
-  // Only one feature can have each of the following.
-  /** Gives a new task to another machine. Returns a sentence or `undefined` when it stays here. */
+  // Each of the following hooks may be provided by at most one feature.
+  /** Hands a new task over to another machine. If the task stays here, returns an explanation or `undefined`. */
   readonly handOver?: (request: RunRequest) => Promise<TaskView | string | undefined>
   /** Runs commands in place of `host.executor`. */
   readonly executor?: Executor
   readonly guests?: GuestRules
-  /** Turns a request for a target that is no machine of the mesh into one that this node can submit. */
+  /** Rewrites a request whose target is not a machine of the mesh, so that this node can submit it. */
   readonly redirect?: (request: RunRequest, target: string, fallback: Fallback) => RunRequest | undefined
   readonly folders?: TaskFolders
   readonly taskFiles?: TaskFiles
@@ -84,11 +84,11 @@ export interface Hooks {
   readonly absence?: { readonly isCut: boolean; warnings(): readonly CodedError[] }
 }
 
-/** Keeps the tasks of submitters from the rights of the node's account. */
+/** Sandboxes the tasks of guest submitters, so that they do not get the privileges of the node's account. */
 export interface GuestRules {
-  /** Why this machine cannot run a command of that one. */
+  /** The reason, if any, why this machine cannot run commands from `submitter`. */
   refusal(submitter: PeerId): Reason | undefined
-  /** The command as it may run here. @throws CodedError `guest.*` */
+  /** Returns `spec` with the confinement that its submitter requires. @throws CodedError `guest.*` */
   confine(record: OfferRecord, spec: ExecutionSpec): ExecutionSpec
   /** The machines whose tasks are confined here. */
   list(): readonly PeerId[]
@@ -99,7 +99,7 @@ export interface GuestRules {
 /** Scans the folder of a new task. */
 export interface TaskFolders {
   scan(request: RunRequest): Promise<{ request: RunRequest; sent: TaskFolderSummary | undefined }>
-  /** The same for a command that is not run. */
+  /** Like `scan`, for a dry run. */
   measure(request: RunRequest): Promise<RunRequest>
 }
 type TaskFolderSummary = Omit<Extract<RunEvent, { type: 'folder' }>, 'type'>

@@ -1,7 +1,6 @@
 /**
- * Composes one node from its drivers. Everything that touches the world comes in through `MeshNodeInit`, so the same
- * composition runs on libp2p and LevelDB and in a simulation. Constructors start nothing. `start` begins with the
- * lowest layer, and `stop` ends with it.
+ * Composes one node from its drivers. All I/O is injected through `MeshNodeInit`, so the same composition runs on libp2p and LevelDB and
+ * in a simulation. Constructors start nothing. `start` goes from the lowest layer up, and `stop` goes in reverse.
  */
 
 import {
@@ -102,7 +101,7 @@ import { spreadUpdate } from './authority-events.ts'
 import { followExpulsions } from './expulsion-effects.ts'
 import type { HookSet } from './hooks.ts'
 
-/** Everything that a node is composed of and that touches the world. */
+/** The injected dependencies of a node, including all I/O. */
 export interface MeshNodeInit {
   /** The folder of the node's files, for messages to its owner. Absent in a simulation. */
   readonly dataDir?: string
@@ -133,7 +132,7 @@ export interface MeshNodeInit {
   readonly scheduler: Scheduler
   readonly random: Random
   readonly taskIds: TaskIds
-  /** Replaces the defaults. A simulation lets the log be cut after a few entries. */
+  /** Overrides the defaults, so that a simulation can compact the log after a few entries. */
   readonly raftOptions?: Partial<RaftOptions>
   /** Replaces the features of this version, so that tests can simulate other versions. */
   readonly features?: LogFeatures
@@ -141,9 +140,9 @@ export interface MeshNodeInit {
   readonly events: EventSink
   /** Absent in a simulation. */
   readonly audit?: Pick<Audit, 'record'>
-  /** The number of this run of the node: higher than in every earlier run, and on disk. */
+  /** The generation of this run: persisted, and higher than that of every earlier run. */
   readonly life: number
-  /** Resolves when the higher number is on disk. */
+  /** Persists a higher generation. */
   readonly keepGeneration: (life: number) => Promise<void>
   readonly recordSigner: RecordSigner
   readonly registry: MemberRegistry
@@ -152,7 +151,7 @@ export interface MeshNodeInit {
   readonly ownRecord: (runningTasks: number) => NodeRecord
   /** Replaces the identity's key, because a simulation has no keys. */
   readonly orderKeys?: OrderKeys
-  /** `undefined` deletes it. */
+  /** Persists the root key, or deletes it when passed `undefined`. */
   readonly keepRootKey: (rootKey: SigningKey | undefined) => Promise<void>
   /** Called when the node cannot go on: a store failed, or an invariant is broken. */
   readonly fatal: (error: CodedError) => void
@@ -321,17 +320,17 @@ export class MeshNode {
     ])
   }
 
-  /** The wall clock of the leader, which gives the replicated state its times. */
+  /** The leader's wall clock, which timestamps the replicated state. */
   get authorityNow(): UnixMs {
     return this.wallClocks.nowAt(this.authority.leader)
   }
 
-  /** Connected, or connected to when something is sent. */
+  /** Whether the peer is connected or can be dialled on demand. */
   canReach(peer: PeerId): boolean {
     return this.init.transport.canReach(peer)
   }
 
-  /** Role, leader or progress may have changed. */
+  /** Called when the Raft role, leader or log progress may have changed. */
   private observeAuthority(): void {
     this.authority.observe()
     this.autopilot.observe()
@@ -565,7 +564,7 @@ export class MeshNode {
   }
 }
 
-/** The rights of all machines, as the roster knows them, and the same node over a transport that obeys them. */
+/** Derives the peers' rights from the roster, and wraps the transport so that it enforces them. */
 function guardedInit(given: MeshNodeInit): { readonly init: MeshNodeInit; readonly rights: Rights } {
   const { transport, registry, logger } = given
   const rights = new Rights({
@@ -577,7 +576,7 @@ function guardedInit(given: MeshNodeInit): { readonly init: MeshNodeInit; readon
   return { init: { ...given, transport: guarded }, rights }
 }
 
-/** @param node some of its parts are made later than the autopilot. */
+/** @param node only partly constructed at this point. */
 function createAutopilot(
   { clock, logger, config, identity, registry }: MeshNodeInit,
   node: MeshNode,
@@ -600,7 +599,7 @@ function createAutopilot(
       deadVoterDelayMs: deadVoterMs,
       shrinkDelayMs: shrinkVotersMs,
     },
-    // A peer without a record, such as a client of the authority, is no machine that can keep the log.
+    // A peer without a record, such as a client of the authority, cannot replicate the log.
     isConnected: (peer) => node.membership.isThere(peer) && node.features.canReadState(peer),
     wishOf,
     kindOf: (peer) =>
@@ -650,7 +649,7 @@ function createRaftCore(init: MeshNodeInit): RaftCore {
   })
 }
 
-/** One durable step of consensus. A snapshot replaces the log and the state's records at once. */
+/** Persists one Raft write. A snapshot replaces the log and the state's records together. */
 function writeLog(stores: NodeStores, { snapshot, hardState, entries }: ReadyWrite): Promise<void> {
   if (snapshot === undefined) return stores.log.append({ hardState, entries })
   const { index, term, configuration, data } = snapshot

@@ -4,7 +4,7 @@ import { connect, Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { LIMITS } from '../../base/index.ts'
 
-/** Passes on bytes, the end of each direction, resets, and the speed of a slow reader. */
+/** Forwards data, half-closes, resets and backpressure in both directions. */
 export function join(one: Duplex, other: Duplex): void {
   passOn(one, other)
   passOn(other, one)
@@ -21,8 +21,8 @@ function passOn(from: Duplex, to: Duplex): void {
 }
 
 /**
- * Like `pipe`, but what arrives in one turn of the event loop leaves in one write. A batch is never larger than all bytes before it, so a
- * connection that stalls at its start holds little.
+ * Like `pipe`, but batches the chunks of one event loop iteration into one write. A batch never exceeds the bytes forwarded before it, so
+ * a connection that stalls early buffers little.
  */
 function pipeInBatches(from: Duplex, to: Duplex): void {
   let passedBytes = 0
@@ -44,10 +44,10 @@ function pipeInBatches(from: Duplex, to: Duplex): void {
   from.resume()
 }
 
-/** A failure is followed by `close`, which is handled. Without a handler, the event would end the process. */
+/** An unhandled `error` event would crash the process. The `close` event that follows it is handled instead. */
 export const ignoreFailures = (end: Duplex): Duplex => end.on('error', () => undefined)
 
-/** Ends a connection as a failed TCP connection ends, so that the other side does not take it for complete. */
+/** Aborts a connection with a TCP reset, so that the other side does not mistake truncated data for a normal end. */
 export function reset(end: Duplex): void {
   // A unix socket has no port, and cannot be reset.
   if (end instanceof Socket && end.remotePort !== undefined) end.resetAndDestroy()
@@ -68,7 +68,7 @@ export async function connectToLoopback(port: number): Promise<Socket | undefine
   return undefined
 }
 
-/** The first `count` bytes, which take no part in what follows; `undefined` when the stream ends before. */
+/** Consumes and returns the first `count` bytes; `undefined` if the stream ends earlier. */
 export async function firstBytes(stream: Duplex, count: number): Promise<Buffer | undefined> {
   ignoreFailures(stream)
   for (;;) {

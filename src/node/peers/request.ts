@@ -1,4 +1,4 @@
-/** The declaration of a request between two nodes. `Rpc` encodes, checks and authorises both of its ends from it. */
+/** Declares requests between nodes. `Rpc` uses the declaration to encode, validate and authorise on both ends. */
 
 import { z } from 'zod'
 import { CodedError, decode, encode, LIMITS } from '../../base/index.ts'
@@ -12,7 +12,7 @@ interface Body<Sent, Received = Sent> {
   decode(bytes: Uint8Array, what: string): Received
 }
 
-/** No bytes. The receiver ignores any that come. */
+/** An empty body. The receiver ignores any bytes in it. */
 export const EMPTY: Body<void> = { encode: () => new Uint8Array(), decode: () => undefined }
 
 /** An empty CBOR map. */
@@ -34,18 +34,18 @@ export const json = <Value>(schema: z.ZodType<Value>, bytesMax = Number.POSITIVE
 export interface PeerRequest<Asked, Received, Given, Answer> {
   /** The method on the wire. */
   readonly name: string
-  /** The roles that may ask. Both nodes check them. */
+  /** The roles that may send the request. Both nodes enforce this. */
   readonly roles: Roles
   readonly input: Body<Asked, Received>
   readonly output: Body<Given, Answer>
-  /** Asking twice does no harm, so the request is sent again when its connection is replaced. */
+  /** The request is safe to repeat, so it is resent when its connection is replaced. */
   readonly isIdempotent?: true
-  /** The entry that the asked node adds to its audit log when it has answered. */
+  /** The entry that the responder adds to its audit log after answering. */
   audit?(input: Received): { readonly action: string; readonly subject: string }
 }
 
 type AnyBody = z.ZodType | Body<never, unknown>
-/** A sender does not have to give up `readonly`, or to fill in defaults. */
+/** Lets a sender pass `readonly` values and omit fields that have defaults. */
 type Sendable<Value> = Value extends Uint8Array
   ? Value
   : Value extends string | number

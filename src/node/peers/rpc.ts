@@ -59,7 +59,7 @@ export class Rpc {
   private nextId = 1
   /** The name of a machine in errors. */
   nameOf: (peer: PeerId) => string = String
-  /** Records the entries of requests that declare one. */
+  /** Writes the audit log entry of a request that declares `audit`. */
   audit: ((change: { who: string; action: string; subject: string }) => void) | undefined
 
   constructor(transport: Transport, scheduler: Scheduler, logger: Logger, rights: Guard = FULL_RIGHTS) {
@@ -108,7 +108,7 @@ export class Rpc {
       answer = await this.send(peer, request, body, timeoutMs)
     } catch (thrown) {
       if (request.isIdempotent !== true || toCodedError(thrown).code !== 'net.disconnected') throw thrown
-      // This fails at once unless the two nodes have changed to another path.
+      // The retry fails at once unless the two nodes have switched to another network path.
       answer = await this.send(peer, request, body, timeoutMs).catch((again: unknown) => {
         throw toCodedError(again).code === 'net.peer_unreachable' ? thrown : again
       })

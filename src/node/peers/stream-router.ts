@@ -1,4 +1,4 @@
-/** Byte streams between two nodes begin with a header that names their use. The router checks the sender's role and calls the handler of that use. */
+/** Every byte stream between two nodes begins with a header that names its kind. The router checks the sender's role and calls that kind's handler. */
 import type { Duplex } from 'node:stream'
 import type { PeerId } from '../../base/index.ts'
 import type { Guard } from '../roles/rights.ts'
@@ -8,13 +8,13 @@ import { connectToLoopback, firstBytes, ignoreFailures, join } from './connect-e
 
 export const HEADER_CHARS = 16
 
-/** The first byte of the answer on a stream that leads to a port. */
+/** The status byte that begins the reply on a port-forwarding stream. */
 export const ANSWERS = { connected: 0, nothingListens: 1, unknown: 2, tooMany: 3 } as const
 
 export interface StreamKind {
   readonly name: string
   readonly roles: Roles
-  /** `HEADER_CHARS` characters. The kind without one gets all streams that no other kind takes. */
+  /** `HEADER_CHARS` characters. The kind without a header is the fallback for unmatched streams. */
   readonly header: string | undefined
 }
 
@@ -42,7 +42,7 @@ export class StreamRouter implements Pick<ByteStreams, 'open'> {
   private async route(from: PeerId, stream: Duplex): Promise<void> {
     const header = (await firstBytes(stream, HEADER_CHARS))?.toString('latin1') ?? ''
     const route = this.routes.get(header) ?? this.routes.get(undefined)
-    // A stream has no field for a reason. The other node gets it with its next request.
+    // A stream cannot carry the reason for a refusal. The peer learns the reason from its next RPC request.
     if (route === undefined || this.rights.refusal(from, route.kind.roles) !== undefined)
       return refuseStream(stream, ANSWERS.unknown)
     await route.handler(from, stream, header)
@@ -55,7 +55,7 @@ export function refuseStream(stream: Duplex, answer: number): void {
   if (!stream.destroyed) stream.end(Buffer.of(answer))
 }
 
-/** Answers the stream, and joins it with a port on loopback. */
+/** Sends the status byte and splices the stream to a loopback port. */
 export async function connectStream(stream: Duplex, port: number | undefined): Promise<void> {
   const socket = port === undefined ? undefined : await connectToLoopback(port)
   if (socket === undefined) return refuseStream(stream, ANSWERS.nothingListens)

@@ -1,10 +1,10 @@
 /**
- * How far the wall clocks of other machines differ from this one's. Most times travel as spans, but an admin order is
- * signed with the times of its issuer, and the replicated state has the times of its leader. Such a time is translated
- * here before it is compared with this machine's clock. A machine whose clock is wrong can be named.
+ * Tracks the wall clock skew of other machines. Most times are sent as durations, but an admin order carries its issuer's timestamps, and
+ * the replicated state carries the leader's. These are converted here before they are compared with the local clock. The skew also
+ * identifies machines whose clock is wrong.
  *
- * Each peer is asked for its clock at every new connection and every few minutes. The clock of a peer that was never
- * asked, or does not answer, counts as right. The same answers show whether the boot clock of this machine is right.
+ * Each peer's clock is sampled on every new connection and every few minutes. A peer without a sample is assumed to have no skew. The
+ * same samples are used to check this machine's boot clock.
  */
 
 import { type Clock, CodedError, type PeerId, type UnixMs, unixMs } from '../../base/index.ts'
@@ -15,10 +15,10 @@ import { READ_CLOCK } from './worker-clocks.ts'
 
 /** A clock that was changed is noticed within this time. */
 const ASK_EVERY_MS = 5 * 60_000
-/** A wrong rate shows at the second answer, so that one comes early. */
+/** The second sample is taken early, because detecting a wrong clock rate needs two. */
 const ASK_AGAIN_MS = 60_000
 const TIMEOUT_MS = 10_000
-/** Unsynchronised clocks drift by seconds, and an answer takes time, so a smaller difference counts as none. */
+/** Smaller skews are ignored: unsynchronised clocks drift by seconds, and the round trip adds error. */
 const APART_MS_MIN = 2000
 
 interface WallClocksInit {
@@ -31,10 +31,7 @@ interface WallClocksInit {
 
 export class WallClocks {
   private readonly init: WallClocksInit
-  /**
-   * The peer's wall clock minus this machine's boot clock, which is never set. There is at most one entry for each
-   * machine of the roster.
-   */
+  /** The peer's wall clock minus this machine's monotonic boot clock. At most one entry for each machine in the roster. */
   private readonly offsets = new Map<PeerId, number>()
   private cancelAsking: StopTimer | undefined
 
@@ -87,7 +84,7 @@ export class WallClocks {
       if (wallMs !== undefined) this.offsets.set(peer, wallMs - (sentAt + answeredAt) / 2)
       onSample(peer, { life, clockMs, wallMs, sentAt, answeredAt, ownWallMs: clock.wall() })
     } catch (thrown) {
-      // The peer is gone again, or runs an older version. It is asked again later.
+      // The peer has disconnected or runs an older version. The next poll tries again.
       if (!(thrown instanceof CodedError)) throw thrown
     }
   }

@@ -1,7 +1,6 @@
 /**
- * The clocks of workers as their submitters know them. The lease of a remote task counts from a reading of the worker's
- * clock that the submitter had before it asked for the grant (ADR 0017). One reading serves all leases of the next
- * moments, so a busy submitter asks once a second and not for each task.
+ * A submitter's cache of its workers' clock readings. A remote task's lease is measured from a reading of the worker's clock taken before
+ * the grant was requested (ADR 0017). A recent reading is reused, so a busy submitter asks once a second instead of once per task.
  */
 
 import { z } from 'zod'
@@ -19,17 +18,14 @@ export const READ_CLOCK = peerRequest('worker.clock', {
   // Version 0.1 sends no `wallMs`, which `wall-clocks.ts` uses.
   output: clockReadingSchema.extend({ wallMs: z.number().int().optional() }),
 })
-/**
- * A busy machine or a router that reconnects is not a lost worker. After a longer silence the task goes to the next
- * node.
- */
+/** Long enough for a busy machine or a reconnecting router. After this timeout the task goes to the next node. */
 const TIMEOUT_MS = 10_000
 
 interface WorkerClocksInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly transport: Pick<Transport, 'onPeer'>
   readonly clock: Clock
-  /** The number of this run of the node. */
+  /** The generation of this run of the node. */
   readonly life: number
 }
 
@@ -46,13 +42,13 @@ export class WorkerClocks {
     this.init = init
     const { rpc, transport, clock, life } = init
     rpc.handle(READ_CLOCK, () => ({ life, clockMs: clock.now(), wallMs: clock.wall() }))
-    // The peer may have restarted when it comes back, and its readings count only for one run.
+    // A reading is valid only until the peer restarts, which may happen while it is disconnected.
     transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected') this.known.delete(peer)
     })
   }
 
-  /** @param ageMsMax the reading may be this much older than the call. @throws CodedError as `Rpc.request` */
+  /** @param ageMsMax the maximum age of a cached reading. @throws CodedError as `Rpc.request` */
   read(worker: PeerId, ageMsMax: number): Promise<ClockReading> {
     const now = this.init.clock.now()
     const known = this.known.get(worker)

@@ -1,6 +1,6 @@
 /**
- * Which machine may use another one: its ports with `populi forward`, and its files with `populi cp`. Both nodes check the rules at the beginning, and
- * again and again until the end.
+ * Decides which machine may access another's ports (`populi forward`) and files (`populi cp`). Both nodes check the rules at the start,
+ * and periodically until the access ends.
  */
 
 import { type Clock, CodedError, type PeerId } from '../../base/index.ts'
@@ -12,18 +12,18 @@ import type { Rpc } from '../peers/rpc.ts'
 import type { StreamRouter } from '../peers/stream-router.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 
-/** How often the rules are checked. Orders, settings and tasks change without a common signal. */
+/** The rules are polled at this interval, because orders, settings and tasks have no common change notification. */
 export const CHECK_MS = 200
-/** Several checks long, so that one missed check closes no connection between the nodes. */
+/** How long a check keeps the peer connection open. Spans several checks, so that one missed check does not close it. */
 export const WANTED_MS = 5000
 
-/** The ways in which one machine uses another. Each use has errors with words of its own. */
+/** The error codes for each kind of access. */
 const ERRORS = {
   forward: { offHere: 'forward.off_here', notLent: 'forward.not_lent', barred: 'forward.barred' },
   files: { offHere: 'files.off_here', notLent: 'files.not_lent', barred: 'files.barred' },
   models: { barred: 'models.barred' },
 } as const
-/** The uses that `populi lend` allows. Models have a switch of their own. */
+/** The kinds of access that `populi lend` controls. Models have their own switch. */
 type Use = 'forward' | 'files'
 
 export interface RuleContext {
@@ -51,7 +51,7 @@ const HOW = {
   maintenance: 'in maintenance',
 } as const satisfies Record<Blocker, string>
 
-/** Why this machine may not use `owner`. @param isOpen whether the use has begun. */
+/** The error, if any, that forbids this machine to access `owner`. @param isOpen whether the access has already begun. */
 export function refusalToUse(
   context: RuleContext,
   use: Use,
@@ -63,7 +63,7 @@ export function refusalToUse(
   return barred(context, use, { user: transport.self, owner }, isOpen)
 }
 
-/** Why `user` may not use this machine. */
+/** The error, if any, that forbids `user` to access this machine. */
 export function refusalToServe(
   context: RuleContext,
   use: Use,
@@ -76,10 +76,7 @@ export function refusalToServe(
   return new CodedError(ERRORS[use].notLent, { node: nameOf(transport.self) })
 }
 
-/**
- * Admin orders about the two nodes. Maintenance of the owner lets a use that has begun go on until its deadline, like
- * tasks.
- */
+/** Checks the admin orders about both nodes. If `owner` is in maintenance, an open access may continue until the drain deadline, like a task. */
 export function barred(
   { adminState, clock, nameOf }: Omit<RuleContext, 'remote'>,
   use: keyof typeof ERRORS,

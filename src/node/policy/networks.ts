@@ -1,4 +1,4 @@
-/** The networks on which the owner lets other machines reach this one: allows more of them, and finds those that would help. */
+/** Manages the networks on which other machines may reach this one: allows more, and suggests unused overlay networks. */
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
@@ -21,7 +21,7 @@ function listensOn({ peerOn, peerHost }: Listened, { name, addresses }: OwnInter
 const unusedOverlays = (config: Listened): readonly OwnInterface[] =>
   ownInterfaces().filter((one) => one.kind === 'overlay' && !listensOn(config, one))
 
-/** Where the node will listen when its owner allows its overlays. The others keep these, because they may be away by then. */
+/** The addresses on which the node would listen if its overlays were allowed. Peers store them in advance, since they may be disconnected by then. */
 export function unusedAddresses(config: Listened): readonly string[] {
   if (config.peerPort === 0) return []
   return unusedOverlays(config)
@@ -44,7 +44,7 @@ interface NetworksInit {
 
 interface UnusedOverlay {
   readonly error: CodedError
-  /** Neither machine travels, and they are connected in another way. */
+  /** No machine involved is a laptop, and they are already connected by another path. */
   readonly isOptional: boolean
 }
 
@@ -84,7 +84,7 @@ export class Networks {
     return this.init.apply()
   }
 
-  /** What keeps members apart, or will when one of them travels. */
+  /** Network problems that disconnect nodes, or will once a laptop leaves the LAN. */
   problems(): readonly CodedError[] {
     const { proxyFault } = this.init.network
     const unused = this.unused().flatMap(({ error, isOptional }) => (isOptional ? [] : error))
@@ -102,7 +102,7 @@ export class Networks {
       if (others.length === 0) return []
       const names = others.map(({ nodeId }) => nodeId)
       const node = self?.nodeId ?? ''
-      // A laptop meets networks of other people, and the others may be out of its reach now.
+      // For a laptop, suggest the peers first, since it joins untrusted networks, then the laptop, since the peers may be unreachable.
       const where = self?.record?.laptop === true ? `${names.join(', ')}, or else on ${node}` : node
       const details = { node, where, others: names.join(', '), interface: overlay.name }
       const isOptional =
@@ -124,7 +124,7 @@ export class Networks {
     const hostsOf = (addresses: readonly string[]): readonly (string | undefined)[] =>
       addresses.map((address) => endpointOf(address)?.host)
     const { former, unused } = node.addresses.hintsOf(peer)
-    // The member's owner may have allowed the overlay while the two were apart.
+    // Check the live connection too: the peer may have enabled the overlay while disconnected from this node.
     const used = [...hostsOf(node.addresses.newestOf(peer)), network.linkOf(peer)?.remoteAddress]
     if (used.some(isThere)) return false
     if (hostsOf(unused).some(isThere)) return true

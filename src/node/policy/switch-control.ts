@@ -1,4 +1,4 @@
-/** Turns the switches of a running node, and makes the node follow at once. */
+/** Toggles the kill switches of a running node and applies each change immediately. */
 
 import type { NodeId } from '../../base/index.ts'
 import type { Audit } from '../audit/audit.ts'
@@ -19,11 +19,11 @@ export interface SwitchControlInit extends Omit<SwitchOrdersInit, 'known' | 'obe
   readonly rights: Guard
   readonly events: EventSink
   readonly audit: Pick<Audit, 'record'>
-  /** Tells placement, the worker and the other machines what the switches say. */
+  /** Propagates the switch states to placement, the worker and the other machines. */
   readonly followWork: () => void
   /** Opens or closes ports and connections. */
   readonly followMesh: () => Promise<void>
-  /** Ends tasks of this machine on others, and tasks of others on this one. */
+  /** Ends this machine's remote tasks, and the tasks that it runs for other machines. */
   readonly endRemoteTasks: () => void
 }
 
@@ -49,7 +49,7 @@ export class SwitchControl {
     return switches.view
   }
 
-  /** @param cause for a switch that no person has turned off. @throws CodedError `switch.not_kept` */
+  /** @param cause the explanation to show when the switch is turned off automatically. @throws CodedError `switch.not_kept` */
   turn({ name, on, now }: SwitchChange, cause?: string): Promise<void> {
     return this.change(() => this.init.switches.turn(name, on, cause), !on && now === true)
   }

@@ -1,6 +1,6 @@
 /**
- * Carries the order that switches remote work everywhere. It needs no leader: every admin tells the newest order that it knows to each
- * machine that it meets. The connection proves who speaks, and the table of roles lets only admins do so.
+ * Propagates the order that switches remote work on or off across the mesh. It needs no leader: every admin sends its newest known order
+ * to each peer that connects. The connection authenticates the sender, and only admins may send the order.
  */
 
 import { type Clock, type PeerId, toCodedError } from '../../base/index.ts'
@@ -12,10 +12,10 @@ import { ADMIN } from '../roles/role-table.ts'
 import type { Transport } from '../transport/ports.ts'
 import { type SwitchOrder, switchOrderSchema } from './switches.ts'
 
-/** A machine that is slower counts as away. It still obeys when it reads the order. */
+/** A machine that takes longer is reported as `away`, but still applies the order on receipt. */
 const TIMEOUT_MS = 5000
 
-/** Answered with the newest order that the asked machine knows. */
+/** Returns the newest order that the responder knows. */
 export const SWITCH_ORDER = peerRequest('switch.order', {
   roles: ADMIN,
   input: switchOrderSchema,
@@ -35,7 +35,7 @@ export interface SwitchOrdersInit {
   readonly clock: Clock
   readonly isTooOld: (peer: PeerId) => boolean
   readonly known: () => SwitchOrder | undefined
-  /** Makes it the known order at once. @throws CodedError when it cannot be saved. */
+  /** Applies the order; `known` returns it immediately. @throws CodedError when the order cannot be saved. */
   readonly obey: (order: SwitchOrder) => Promise<void>
 }
 
@@ -54,12 +54,12 @@ export class SwitchOrders {
     })
   }
 
-  /** Resolves when every machine has answered or counts as away. */
+  /** Issues an order. Resolves when every machine has answered, failed or timed out. */
   async give(wish: Omit<SwitchOrder, 'serial'>): Promise<Told> {
     const { clock } = this.init
     const from = clock.now()
     const first = await this.round(wish, 0)
-    // Another admin may know an order that has not arrived here, from a clock that is ahead.
+    // Another admin may hold a higher serial, from a clock that is ahead. If so, reissue the order above that serial.
     const newest = Math.max(0, ...first.map(({ newerSerial = 0 }) => newerSerial))
     const answers = newest === 0 ? first : await this.round(wish, newest)
     const machines = answers.map(({ node, outcome, error }) => ({ node, outcome, error }))
@@ -86,7 +86,7 @@ export class SwitchOrders {
     if (order !== undefined) for (const peer of peers) void this.tell(peer, order)
   }
 
-  /** Never rejects. A machine that seems too old is told as well, because its record may be from before its update. */
+  /** Never rejects. Also sends to a machine whose version seems too old, because its record may predate an upgrade. */
   private async tell(peer: PeerId, order: SwitchOrder): Promise<Answer> {
     const { rpc, registry, clock, isTooOld } = this.init
     try {
@@ -103,7 +103,7 @@ export class SwitchOrders {
   }
 }
 
-/** An order that switches off wins against another one with the same number. */
+/** With equal serials, the order that switches off wins. */
 function isNewer(order: SwitchOrder, known: SwitchOrder | undefined): boolean {
   if (known === undefined) return true
   return order.serial === known.serial ? known.on && !order.on : order.serial > known.serial

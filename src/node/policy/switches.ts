@@ -1,6 +1,6 @@
 /**
- * The kill switches of one machine. A switch can only take away: it is on if its setting allows that and no command has turned it off.
- * They have a file of their own, so that they work while `populi.toml` has a mistake or the node is stopped.
+ * The kill switches of one machine. A switch can only restrict: it is on if its setting allows that and no command has turned it off.
+ * Switches are stored in their own file, so that they work while `populi.toml` is invalid or the node is stopped.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,9 +10,9 @@ import { replaceFile, SETTINGS, type WholeConfig } from '../config/index.ts'
 import { SWITCH_NAMES, type SwitchesView, type SwitchName } from '../control/views/switch-view.ts'
 import { fromJson } from '../transport/json.ts'
 
-/** Switches remote work off on all machines, or takes that back. */
+/** An order that switches remote work off, or back on, on all machines. */
 export const switchOrderSchema = z.object({
-  /** Higher than that of every order that its issuer knew. */
+  /** Higher than every serial that the issuer knew. */
   serial: z.int().positive(),
   by: z.string().max(LIMITS.idBytesMax),
   on: z.boolean(),
@@ -21,10 +21,10 @@ export const switchOrderSchema = z.object({
 export type SwitchOrder = z.infer<typeof switchOrderSchema>
 
 const stateSchema = z.object({
-  /** The causes of the switches that were turned off on this machine. */
+  /** For each switch that was turned off locally, the reason. */
   off: z.record(z.string(), z.string().optional()),
   order: switchOrderSchema.optional(),
-  /** The owner has switched remote work on here after that order. */
+  /** The owner has overridden `order` by switching remote work on locally. */
   isExempt: z.boolean().optional(),
 })
 type State = z.infer<typeof stateSchema>
@@ -33,12 +33,12 @@ type SwitchedConfig = Pick<WholeConfig, 'remote' | 'isScored' | 'meshEnabled'> &
   readonly facade: Pick<WholeConfig['facade'], 'legacy' | 'join'>
 }
 
-/** A switch is off while the wider one is. */
+/** Maps a switch to its parent. A switch is off whenever its parent is. */
 const PART_OF: Readonly<Partial<Record<SwitchName, SwitchName>>> = { remote: 'mesh', join: 'clients' }
 
 export class Switches {
   private readonly path: string
-  /** The node reads `remote` and `isScored` from here, so these follow the switches. */
+  /** The node's live configuration. Its `remote` and `isScored` are updated in place when a switch changes. */
   private readonly config: SwitchedConfig
   /** The configuration without the switches. */
   private readonly settings: SwitchedConfig
@@ -68,14 +68,14 @@ export class Switches {
     return { switches, isOffEverywhere: this.order?.on === false, told: undefined }
   }
 
-  /** A switch that was forgotten looks like a fault, so `populi status` and `populi doctor` name it. */
+  /** A switch left off by mistake looks like a fault, so `populi status` and `populi doctor` warn about it. */
   warnings(): readonly CodedError[] {
     const isUnusual = (name: SwitchName): boolean =>
       name === 'mesh' ? !this.isOn(name) : this.commands(name).length > 0
     return SWITCH_NAMES.filter(isUnusual).map((name) => new CodedError('switch.off', { name }))
   }
 
-  /** The settings about remote work have changed. */
+  /** Applies changed settings for remote work. */
   useRemote(remote: Partial<WholeConfig['remote']>): void {
     Object.assign(this.settings.remote, remote)
     this.apply()
@@ -87,13 +87,13 @@ export class Switches {
     this.apply()
   }
 
-  /** An order that switches on ends only an earlier order, and never a choice that was made on this machine. */
+  /** An "on" order only cancels an earlier "off" order. It never overrides a switch that was turned off locally. */
   obey(order: SwitchOrder): void {
     this.state = { off: this.state.off, order }
     this.apply()
   }
 
-  /** A change counts before this call, so that a full disk cannot keep a switch on. @throws CodedError `switch.not_kept` */
+  /** Changes take effect before they are saved, so that a full disk cannot keep a switch on. @throws CodedError `switch.not_kept` */
   save(): void {
     const { path } = this
     try {

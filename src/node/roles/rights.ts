@@ -5,7 +5,7 @@ import type { Roles } from './role-table.ts'
 /** The subset of `Rights` for the parts that receive messages. */
 export type Guard = Pick<Rights, 'refusal' | 'refusalHere'>
 
-/** Where all machines are admins. */
+/** A guard that allows everything, as if all machines were admins. */
 export const FULL_RIGHTS: Guard = { refusal: () => undefined, refusalHere: () => undefined }
 
 interface RightsInit {
@@ -37,7 +37,7 @@ export class Rights {
     })
   }
 
-  /** The same for this machine. */
+  /** Like `refusal`, for this machine's own role. */
   refusalHere(allowed: Roles): CodedError | undefined {
     return this.refusal(this.init.self, allowed)
   }

@@ -1,9 +1,10 @@
 /**
- * The roles that may send each message of the core protocols (ADR 0049). The types of the rows come from the code, so a new message without a row does
- * not compile. Control calls, requests between peers and streams name their roles where they are declared. `rights.ts` enforces all of them.
+ * The roles that may send each message of the core protocols (ADR 0049). The tables are keyed by the message types, so a new message
+ * without a row does not compile. Control calls, peer requests and streams name their roles where they are declared. `rights.ts` enforces
+ * all of them.
  *
- * A worker runs commands for the others and nothing else. A submitter gives commands, reads their output and results, and runs none. An admin may do
- * everything.
+ * A worker only runs commands for other machines. A submitter submits commands and reads their output and results, but runs none. An
+ * admin may do everything.
  */
 import type { ClientCommand } from '../../authority/index.ts'
 import type { Role } from '../../base/index.ts'
@@ -18,7 +19,7 @@ export const ALL: Roles = ['admin', 'worker', 'submitter']
 export const ADMIN: Roles = ['admin']
 /** The roles that run commands. */
 export const RUNS: Roles = ['admin', 'worker']
-/** The roles that give commands. */
+/** The roles that submit commands. */
 export const GIVES: Roles = ['admin', 'submitter']
 
 /** Long-lived streams of messages between two nodes. Only admins keep the authority's log. */
@@ -81,11 +82,11 @@ const command = {
   'schedule.pause': ADMIN,
   'schedule.run': ADMIN,
   'schedule.cancel': ADMIN,
-  /** Only for the run that the leader has given to the machine. */
+  /** Only for a scheduled run that the leader has assigned to the sender. */
   'schedule.lease': RUNS,
 } as const satisfies Record<ClientCommand['type'], Roles>
 
-/** Admin orders, by their issuer. `own …`: about the machine that gives the order, which leaves the mesh with it. */
+/** The roles that may issue each admin order. `own …` is an order about the issuer itself, which is how a machine leaves the mesh. */
 const order = {
   quarantine: ADMIN,
   maintenance: ADMIN,

@@ -1,6 +1,6 @@
 /**
- * Makes the members of an array, and tells the array of their ends (`task/task-array.ts`). Without `--at-once` it makes members
- * until one has to wait. That one explains the wait, stands in line at the workers and wakes machines, as any task does.
+ * Creates the members of a task array and reports their results to the array (`task/task-array.ts`). Without `--at-once`, members are
+ * created until one has to wait. Like any task, the waiting member shows why it waits, queues at the workers and wakes machines.
  */
 
 import { LIMITS, type NodeId, type TaskId, toCodedError } from '../../base/index.ts'
@@ -23,9 +23,9 @@ import { AT_ONCE_ON_SMALL_MESH, asFiller, memberKindOf } from './placing.ts'
 import type { Submission } from './submission.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
-/** How often a member is tried while the node has as many unfinished tasks as it can have. */
+/** The retry interval for creating an array member while the node is at its limit of unfinished tasks. */
 const SPACE_AGAIN_MS = 1000
-/** The weight of the newest member in the mean time for which a member keeps its core. */
+/** The weight of the newest sample in the moving average of how long an array member occupies its core. */
 const NEWEST_WEIGHT = 0.2
 
 export interface Tasks {
@@ -64,7 +64,7 @@ export class ArrayMembers {
     return ahead === 0 ? undefined : 1 + ahead
   }
 
-  /** @param known the members in the journal, which may have been made after the last write of the array. */
+  /** @param known the array members in the journal, which may be newer than the array's last saved record. */
   async drive(known: readonly TaskId[]): Promise<void> {
     const { array } = this
     const last = Math.max(-1, ...known.map((id) => positionOf(array.task.taskId, id)))
@@ -98,7 +98,7 @@ export class ArrayMembers {
     let kind: MemberKind | undefined
     while (!context.isStopped() && makesMore(this.record, context.clock.wall()) && !this.hasWaitingMember()) {
       const { open = [], next = 0, atOnce } = this.record.array ?? {}
-      // The scan of a folder takes so long that the mesh may have changed.
+      // Re-evaluate after a folder scan, which takes long enough for the mesh to change.
       if (kind === undefined || this.record.folder?.followsChanges === true) kind = this.kindOfNext()
       if (open.length >= (atOnce ?? (kind === 'few' ? AT_ONCE_ON_SMALL_MESH : LIMITS.arrayAtOnceMax))) break
       array.handle({ type: 'member-made' })
@@ -112,7 +112,7 @@ export class ArrayMembers {
     return memberKindOf(this.record, this.context.coresFor)
   }
 
-  /** A member that waits for its retry or for one machine says nothing about the free capacity. */
+  /** Ignores members that wait for a retry or for a specific machine, because they do not indicate a lack of capacity. */
   private hasWaitingMember(): boolean {
     if (this.record.array?.atOnce !== undefined) return false
     for (const member of this.members) {
@@ -131,7 +131,7 @@ export class ArrayMembers {
     await this.fill()
   }
 
-  /** Resolves when the member exists, or is known not to. */
+  /** Resolves when the array member exists or its creation has failed. */
   private async make(position: number, kind: MemberKind): Promise<void> {
     const member = await this.memberAt(position, kind === 'filler')
     if (member !== undefined) void this.follow(position, member)
@@ -150,7 +150,7 @@ export class ArrayMembers {
     await this.fill()
   }
 
-  /** On a busy machine, a member keeps its core much longer than it runs. The time from its offer to its result shows that. */
+  /** Measures from offer to result, because on a busy machine an array member occupies its core much longer than it runs. */
   private time({ outcome, history, endedUnixMs }: TaskRecord): void {
     const offer = history.findLast(({ state }) => state === 'offered')
     if (outcome?.ranMs === undefined || offer === undefined || endedUnixMs === undefined) return
@@ -162,7 +162,7 @@ export class ArrayMembers {
     }
   }
 
-  /** @returns the reason when there will be no such member, and `undefined` when the node stops. */
+  /** @returns the array member, the reason why it cannot be created, or `undefined` when the node stops. */
   private async memberAt(position: number, isFiller: boolean): Promise<Submission | string | undefined> {
     const { resultDownloads, scheduler, isStopped } = this.context
     const taskId = memberId(this.record.taskId, position)
@@ -207,7 +207,7 @@ function endOf(
   }
 }
 
-/** The members that run, and a clause about those that are bound to a machine that is out of reach. */
+/** Counts an array's running members and those bound to an unreachable machine, with a status text about the latter. */
 export function membersNow(
   array: TaskId,
   unfinished: readonly Submission[],

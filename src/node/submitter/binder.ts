@@ -1,6 +1,6 @@
 /**
- * Gives `task/binding.ts` what this node knows of the mesh: when a task is offered, and again every second while a worker
- * has a detached task, because the voters come and go.
+ * Feeds this node's view of the mesh to `task/binding.ts`: when a task is offered, and then every second while a worker has a detached
+ * task, because voters go online and offline.
  */
 
 import type { PeerId } from '../../base/index.ts'
@@ -51,7 +51,7 @@ export class Binder {
   private readonly init: BinderInit
   private readonly node: BinderParts
   private readonly startedAt: number
-  /** Tasks whose worker is being asked for an answer. */
+  /** Tasks whose worker is being checked for liveness. */
   private readonly asking = new Set<Submission>()
   private stopReviews: StopTimer | undefined
   private isStopped = false
@@ -84,7 +84,7 @@ export class Binder {
     return membership.member(worker)?.record?.needs_leases !== true
   }
 
-  /** Whether it is pointless to wait for a leader. A node that does not follow the log cannot tell. */
+  /** Whether a quorum is unreachable, so that waiting for a leader is pointless. False on a node that does not follow the log. */
   get isMajorityAway(): boolean {
     const { transport, scheduler } = this.init
     const { leader } = this.node.authority
@@ -94,7 +94,7 @@ export class Binder {
     return 2 * voters.filter((peer) => this.isThere(peer)).length <= voters.length
   }
 
-  /** A machine that has just fallen asleep still counts as alive, so this asks it. */
+  /** Pings the peer, because membership still reports a machine that has just gone to sleep as alive. */
   answers(peer: PeerId): Promise<boolean> {
     return this.init.clocks.read(peer, 0).then(
       () => true,
@@ -102,7 +102,7 @@ export class Binder {
     )
   }
 
-  /** A worker has a detached task. */
+  /** Starts the periodic reviews. Called when a worker has a detached task. */
   watch(): void {
     const { scheduler, config } = this.init
     if (this.isStopped) return
@@ -110,7 +110,7 @@ export class Binder {
     this.stopReviews ??= scheduler.every(everyMs, () => this.reviewAll())
   }
 
-  /** This machine is about to stop or sleep, so it could not move a task anyway. Resolves when the workers know that, or soon. */
+  /** Binds all detached tasks before this machine stops or sleeps, when it could not move them anyway. Resolves when the workers confirm, or after `CONFIRM_MS`. */
   async bindAll(): Promise<void> {
     const watched = this.watched()
     for (const submission of watched) {
@@ -142,7 +142,7 @@ export class Binder {
     this.stopReviews = undefined
   }
 
-  /** The voter that has just gone may be the worker itself. Its task has to move, and must not be bound to it. */
+  /** Checks the worker first: it may be the voter that just went offline, and then its task must move instead of being bound. */
   private async bindIfAlive(submission: Submission): Promise<void> {
     const { attempt } = submission.task.record
     if (attempt === undefined || this.asking.has(submission)) return
@@ -167,7 +167,7 @@ export class Binder {
       .filter(({ task: { record } }) => !record.attached && record.attempt?.mayExecute === true)
   }
 
-  /** A copy of this node must not make promises, so nothing is bound before a copy would have been noticed. */
+  /** Reports `unknown` until the roll call has settled, so that an undetected copy of this node cannot bind tasks. */
   private stateOf({ task: { record } }: Submission): 'there' | 'unknown' | 'expelled' {
     const { transport, registry } = this.init
     const peer = record.attempt?.peer ?? transport.self

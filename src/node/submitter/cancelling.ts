@@ -1,4 +1,4 @@
-/** `populi cancel`: waits for the end of a task, unless that needs a worker which is out of reach. */
+/** `populi cancel`: cancels a task and waits for it to end, unless its worker is unreachable. */
 import { CodedError } from '../../base/index.ts'
 import { isArrayAtWork, memberId } from '../../task/index.ts'
 import type { CancelOptions } from '../control/views/task-view.ts'
@@ -7,7 +7,7 @@ import type { Tasks } from './array-members.ts'
 import type { Submission } from './submission.ts'
 
 const POLL_MS = 100
-/** With `force`, a worker that is connected gets this long besides the grace period to end the task in order. */
+/** With `force`, a connected worker gets the grace period plus this long to end the task cleanly. */
 const ORDERLY_MS = 3000
 
 interface CancelContext {

@@ -29,26 +29,26 @@ import type { LinkState } from '../members/link-watch.ts'
 import type { TraitTable } from '../members/trait-table.ts'
 import { shortPeer } from '../worker/reservations.ts'
 
-/** The machines that are away and may be woken. */
+/** The offline machines that can be woken. */
 export interface Sleepers {
-  /** `record` describes the machine without work. It outlasts a restart of this node. */
+  /** `record` describes the machine when idle, and survives a restart of this node. */
   of(peer: PeerId): { readonly sleep: Sleep; readonly record: NodeRecord } | undefined
-  /** Called again and again while work waits for the machine. */
+  /** Called repeatedly while work waits for the machine. */
   want(peer: PeerId): void
 }
 
-/** For a task with `resources.extra`: why this machine cannot run it, if it cannot. Must be pure. */
+/** For a task with `resources.extra`: the reason, if any, why `machine` cannot run it. Must be pure. */
 export type PlacementFilter = (resources: Resources, machine: NodeRecord) => string | undefined
 
 /** Everything that a node knows of the mesh when it places a task. */
 export interface MeshFacts {
   readonly members: readonly MemberView[]
-  /** Connected, or connected to when something is sent. */
+  /** Whether the peer is connected or can be dialled on demand. */
   readonly canReach: (peer: PeerId) => boolean
   readonly linkOf: (peer: PeerId) => LinkState | undefined
   readonly runningHere: number
   readonly runsNoCommandsHere?: boolean | undefined
-  /** The peer id of this node, whose own reservations are left out: it knows them better than any record. */
+  /** This node's peer id. Its reservations in the workers' records are ignored, because its local count is more current. */
   readonly self?: PeerId
   /** Functions that are registered at this node. */
   readonly functionsHere: readonly string[]
@@ -75,7 +75,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       sleep: sleeper?.sleep,
       barredBy: blockerOf(adminState),
       connected: self || mesh.canReach(peer),
-      // A machine that was off since this node started has not told its version, so tasks may wait for it.
+      // A machine not seen since this node started has an unknown version. Assume it is current, so that tasks may wait for it.
       isOutdated: member.record !== undefined && mesh.isOutdated(peer),
       isSubmitter: mesh.isSubmitter(peer),
       ...(mesh.hasWorkerRole(peer) && { hasWorkerRole: true }),
@@ -139,7 +139,7 @@ function capacityOf(record: NodeRecord, self: PeerId | undefined): Capacity | un
   }
 }
 
-/** An unknown path counts as a LAN. It is known as soon as something was sent. */
+/** Assumes a LAN until the first connection reveals the path. */
 function surfaceOf(record: NodeRecord | undefined, link: LinkState | undefined): Surface {
   if (typeof record?.provider === 'string') return 'cloud'
   const path = link?.path ?? 'lan'
@@ -148,7 +148,7 @@ function surfaceOf(record: NodeRecord | undefined, link: LinkState | undefined):
 
 const NO_MACHINE: Machine = { gpus: [], driver: undefined, cuda: undefined, cpus: undefined, labels: [] }
 
-/** A record never changes and is needed for each placement, so its translation is kept. */
+/** Caches `machineOf`: records are immutable, and every placement needs the result. */
 const machines = new WeakMap<NodeRecord, Machine>()
 
 export function machineOf(record: NodeRecord): Machine {

@@ -1,7 +1,4 @@
-/**
- * Keeps the waiting tasks of this node in line at the workers (`worker/reservations.ts`), and knows what these have answered.
- * That is newer than their records.
- */
+/** Queues this node's waiting tasks at the workers (`worker/reservations.ts`) and tracks the workers' replies, which are more current than their node records. */
 
 import type { Clock, PeerId, TaskId } from '../../base/index.ts'
 import { LIMITS, reservationOf } from '../../base/index.ts'
@@ -10,10 +7,10 @@ import type { TaskRecord } from '../../task/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { CLAIM, CLAIM_POLL_MS, type Claim } from '../worker/reservations.ts'
 
-/** Most tasks get their cores from the end of another task of this node, before they would have to stand in line. */
+/** The delay before a task queues at workers. Most tasks get cores sooner, when another task of this node ends. */
 export const CLAIM_AFTER_MS = 100
 
-/** A waiting task, and the workers at which it is to stand in line. */
+/** A waiting task, and the workers at which it should queue. */
 interface Claimer {
   readonly claim: Claim
   readonly peers: readonly PeerId[]
@@ -29,7 +26,7 @@ interface ClaimsInit {
   readonly rpc: Rpc
   readonly clock: Pick<Clock, 'wall'>
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
-  /** Called when a worker has cores for another task, or no longer has. */
+  /** Called when the set of tasks for which a worker holds cores changes. */
   readonly changed: () => void
 }
 
@@ -47,7 +44,7 @@ export class Claims {
     return this.lines.get(peer)?.ready.map((id) => String(id) as TaskId)
   }
 
-  /** @param unplaced the tasks for which a scan has found no place, in the order of their turns. */
+  /** @param unplaced the tasks that a queue scan could not place, in queue order. */
   scanned(unplaced: readonly Waiting[], linesFor: (one: Waiting) => readonly PeerId[]): void {
     const now = this.init.clock.wall()
     this.claimers = unplaced.flatMap((one) => {
@@ -61,8 +58,9 @@ export class Claims {
   }
 
   /**
-   * Sends the claims that have changed, and those whose request has failed. A task that has its place keeps its claim there until
-   * the offer has arrived. @returns whether this should be called again soon.
+   * Sends the claims that have changed or whose request has failed. A placed task keeps its claim at the chosen worker until the offer
+   * arrives.
+   * @returns whether this should be called again soon.
    */
   renew(): boolean {
     const wanted = new Map<PeerId, readonly Claim[]>()
@@ -97,7 +95,7 @@ export class Claims {
     }
   }
 
-  /** The worker has refused an offer, so what it has said before no longer counts. */
+  /** Discards the worker's list of ready tasks, which is stale once it has refused an offer. */
   refused(peer: PeerId): void {
     const line = this.lines.get(peer)
     if (line !== undefined) void this.keep(peer, { ...line, ready: [] })

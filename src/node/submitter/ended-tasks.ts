@@ -7,12 +7,12 @@ import type { Submission } from './submission.ts'
 /** Number of old tasks that are removed in one write, which costs one sync. */
 const DROPPED_AT_ONCE = 50
 
-/** The node starts these tasks again and again by itself, and they must not displace those that a person has typed. */
+/** Groups scheduled and model tasks, which the node starts repeatedly, so that they do not evict tasks submitted by users. */
 const seriesOf = ({ schedule, model }: TaskRecord): string | undefined =>
   schedule ? `schedule ${schedule.name}` : model && `model ${model}`
 
 export class EndedTasks {
-  /** In the order of their ends. */
+  /** Ordered by end time. */
   private readonly all = new Set<Submission>()
   private readonly find: (id: TaskId) => Submission | undefined
 
@@ -24,7 +24,7 @@ export class EndedTasks {
     this.all.add(submission)
   }
 
-  /** Takes out the tasks that are above a limit, now that this one has ended. */
+  /** Removes and returns the tasks that exceed a retention limit after `ended` has ended. */
   takeSurplus(ended: TaskRecord): readonly Submission[] {
     const series = seriesOf(ended)
     const runs = series ? [...this.all].filter(({ task }) => seriesOf(task.record) === series) : []
@@ -34,7 +34,7 @@ export class EndedTasks {
       : [...oldRuns, ...this.takeOldest()]
   }
 
-  /** A large array must not displace other tasks, or its own failed members, about which somebody will ask. */
+  /** Prefers completed array members, so that a large array evicts neither other tasks nor its failed members, which users inspect. */
   takeOldest(): readonly Submission[] {
     const all = [...this.all]
     const members = all.filter(({ task: { record } }) => record.partOf !== undefined)
@@ -52,7 +52,7 @@ export class EndedTasks {
     return submissions
   }
 
-  /** A restarted array would make the member again, unless its own record on disk has the end. */
+  /** Whether an array member must be kept: until the array has persisted the member's end, a restart would create it again. */
   private isAwaited({ taskId, partOf }: TaskRecord): boolean {
     const whole = partOf && this.find(partOf)
     if (whole?.task.record.array === undefined || whole.isSettled) return false

@@ -1,4 +1,4 @@
-/** How a task stands, in one sentence for people, for each state that a task can have. */
+/** Describes a task's state to the user in one sentence. */
 
 import { REASONS, unreachable } from '../../base/index.ts'
 import { momentText, sizeOfRanges } from '../../base/values/index.ts'
@@ -67,7 +67,7 @@ function failureText({ error, outcome, attempt, array, reason }: TaskRecord, why
     return `has failed, because ${sizeOfRanges(array.failed)} of its ${sizeOfRanges(array.indices)} members did not complete`
   const code = outcome?.exitCode === undefined ? undefined : `exit code ${outcome.exitCode}`
   const message = error ?? outcome?.error
-  // The task keeps the reason for its place, which says nothing about the failure of its command.
+  // Omit `why`: it holds the placement reason, which is unrelated to the command's failure.
   if (message === undefined && code !== undefined)
     return `has failed on ${attempt?.nodeId ?? 'an unknown node'} with ${code}`
   return [`has failed${why}`, message ?? code].filter((part) => part !== undefined).join('; ')

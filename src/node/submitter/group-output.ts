@@ -1,10 +1,10 @@
-/** Passes the output of a member on to its group, in whole lines that begin with the name of its machine. */
+/** Forwards each rank's output to its group task, in whole lines prefixed with the machine's name. */
 import { LIMITS, pickLauncher, type TaskId } from '../../base/index.ts'
 import { membershipOf, type TaskRecord } from '../../task/index.ts'
 import type { Submission } from './submission.ts'
 import type { Report } from './task-reader.ts'
 
-/** @returns `undefined` for a task that is no member of a group. */
+/** @returns `undefined` for a task that is not part of a group. */
 export function memberReader(
   { work, on }: TaskRecord,
   find: (id: TaskId) => Submission | undefined,
@@ -28,7 +28,7 @@ export function memberReader(
   }
 }
 
-/** Text is Latin-1 here, which keeps every byte as it is. A carriage return ends a line too, so that progress bars move. */
+/** Prefixes each line with a label. Latin-1 preserves every byte. A carriage return also ends a line, so that progress bars update. */
 export class LabelledLines {
   private readonly label: string
   private open = ''

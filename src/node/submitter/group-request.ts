@@ -1,4 +1,4 @@
-/** Makes a group of a request for several machines, and the tasks of its members. */
+/** Turns a request for several machines into a group task and one task for each rank. */
 
 import { CodedError, LIMITS, nodeId, pickLauncher, present } from '../../base/index.ts'
 import { commandOf, membersOf, type TaskRecord } from '../../task/index.ts'
@@ -8,10 +8,7 @@ import type { NewTask } from './new-task.ts'
 import { checkRequestedNode } from './placing.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
-/**
- * @param existing returns the name of the node that the user means.
- * @throws CodedError `task.not_for_groups`, `task.no_such_node`, `input.invalid`
- */
+/** @param existing resolves user input to a node name. @throws CodedError `task.not_for_groups`, `task.no_such_node`, `input.invalid` */
 export function acceptedGroup(
   request: RunRequest,
   known: readonly string[],
@@ -65,7 +62,7 @@ export function memberTask({ rankCommand }: SubmitterContext, group: TaskRecord,
   const typed = present(commandOf(group.work), 'the command of a group')
   const command = rankCommand?.(group, typed, on) ?? typed
   const suffix = `[${rank}]`
-  // The group has had its turn in the session.
+  // Drop `queue`: the group task has already waited in its session's queue.
   const { queue: _, ...demand } = group.demand
   return {
     on,

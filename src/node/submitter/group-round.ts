@@ -1,4 +1,4 @@
-/** Carries out the rounds of a group (`task/task-group.ts`): makes its members, asks whether they agree, starts them, and ends them together. */
+/** Drives the rounds of a group (`task/task-group.ts`): creates a task for each rank, waits until all workers agree, starts the ranks, and ends them together. */
 
 import { LIMITS, present, toCodedError } from '../../base/index.ts'
 import {
@@ -18,7 +18,7 @@ import { memberTask } from './group-request.ts'
 import type { Submission } from './submission.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
-/** Workers usually agree at once, but files can take long. So the pause between two questions doubles. */
+/** Polls back off exponentially: workers usually agree at once, but uploading files can take long. */
 const PAUSE_MS_MIN = 10
 const PAUSE_MS_MAX = 500
 
@@ -75,7 +75,7 @@ class GroupRound {
     await this.finish(blocker)
   }
 
-  /** Starts the members if they have agreed, and gives them back if not. */
+  /** Starts the ranks if all have agreed and cancels them otherwise, then waits for them to end. */
   async finish(blocker?: RoundBlocker): Promise<void> {
     if (this.record.state !== 'running') this.cancel()
     else void this.followCancel()
@@ -83,10 +83,7 @@ class GroupRound {
     this.group.handle({ type: 'round-ended', members: this.members, blocker })
   }
 
-  /**
-   * Takes one machine after the other, in an order that is the same on all submitters. So of two groups that want the same GPUs,
-   * one gets all of them, and they cannot refuse each other again and again.
-   */
+  /** Acquires the machines one by one, in the same order on all submitters. This prevents livelock: if two groups want the same GPUs, one gets them all. */
   private async gather(): Promise<RoundBlocker | undefined> {
     const ranks = membersOf(this.record)
     const missing = ranks.toSorted((one, other) => (one.peer < other.peer ? -1 : 1))
@@ -121,7 +118,7 @@ class GroupRound {
     for (const [member, answer] of answers) {
       const { peer, nodeId } = member
       if (answer?.state === 'unfit') return { text: `${nodeId} ${answer.why}`, isLasting: true }
-      // A group whose first member waits for its lease holds nothing, and may wait for any time.
+      // No timeout while the first rank waits for its lease, because the group holds no resources yet.
       const holdsNothing = this.members.every(({ state }) => state === 'leasing')
       const since = isSeated(answer?.state) || holdsNothing ? now : (heardAt.get(member) ?? now)
       heardAt.set(member, since)
@@ -160,7 +157,7 @@ class GroupRound {
       else submission.cancel()
   }
 
-  /** Resolves when the members of this round, and their agreement if there is one, are on disk. */
+  /** Resolves when this round's ranks, and their agreement if any, are on disk. */
   private async written(): Promise<void> {
     while (this.group.onDisk?.group !== this.record.group) await this.group.nextChange()
   }

@@ -1,7 +1,4 @@
-/**
- * Output that the worker of an earlier attempt delivers after the task has gone on without it. The task's log has moved
- * on too, so each such attempt gets a log of its own, with the offsets of its worker.
- */
+/** Output of an earlier attempt that arrives after the task has moved on to another. Each such attempt gets a separate log, which uses its worker's offsets. */
 import type { TaskId } from '../../base/index.ts'
 import type { EarlierAttempt, OutputLog, OutputLogs, OutputPiece } from '../../task/index.ts'
 
@@ -12,7 +9,7 @@ export type ReadableLog = Pick<OutputLog, 'begin' | 'end' | 'read'>
 export class LateOutput {
   private readonly logs: OutputLogs
   private readonly taskId: TaskId
-  /** Resolves when everything taken so far is on disk or lost for good; `undefined` when nothing was taken. */
+  /** Resolves when all writes so far have completed or failed; `undefined` before the first write. */
   kept: Promise<unknown> | undefined
 
   constructor(logs: OutputLogs, taskId: TaskId) {
@@ -33,7 +30,7 @@ export class LateOutput {
     return taken
   }
 
-  /** All output of the attempt: its part of the task's log, and then what came late. */
+  /** All output of the attempt: its part of the task's log, followed by its late output. */
   async whole(of: EarlierAttempt, main: ReadableLog): Promise<ReadableLog> {
     const late = await this.logs.open(lateLogKey(this.taskId, of))
     const { outputBase: base, outputBytes: early } = of

@@ -1,10 +1,10 @@
 /**
- * Returns the leases of finished tasks. No caller waits for them, so the returns of some milliseconds share one
- * request, one write and one commit at the authority, also with the next grant.
+ * Releases the leases of finished tasks. No caller waits for this, so releases are batched for a few milliseconds into one request and
+ * one commit at the authority, together with the next grant.
  */
 import type { Scheduler } from '../transport/ports.ts'
 
-/** Short enough that a returned lease is not missed; a busy worker ends ten tasks in that time. */
+/** The batching window: too short for the delay to matter, yet a busy worker ends ten tasks in it. */
 const COLLECT_MS = 10
 
 export class LeaseReturns {
@@ -20,10 +20,7 @@ export class LeaseReturns {
     if (this.waiting.length === 1) this.scheduler.after(COLLECT_MS, () => this.flush())
   }
 
-  /**
-   * Sends all returns in this turn of the event loop, so that they share one request with everything else that is asked
-   * for in it.
-   */
+  /** Sends all pending releases immediately, so that they share a request with other commands of this event loop iteration. */
   flush(): void {
     for (const release of this.waiting.splice(0)) release()
   }

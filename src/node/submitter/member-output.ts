@@ -1,6 +1,6 @@
 /**
- * The output of all members of an array. A node keeps only its newest tasks, so the output of a member is copied into logs of its
- * array before the member is dropped. Members end in any order, so an index says where each one is.
+ * The output of all members of an array. A node keeps only its newest tasks, so a member's output is copied into its array's logs before
+ * the member is dropped. Members end in any order, so an index locates each member's output.
  */
 
 import { CodedError, LIMITS, MiB, present, type TaskId } from '../../base/index.ts'
@@ -20,9 +20,9 @@ import { LabelledLines } from './group-output.ts'
 import type { Submission } from './submission.ts'
 import { readOn } from './task-log-reader.ts'
 
-/** How often a reader asks for a member that has not been made yet. */
+/** How often a reader polls for an array member that has not been created yet. */
 const POLL_MS = 50
-/** A log drops its oldest bytes at `outputLogBytesMax`, so a new one is begun well before. */
+/** A log drops its oldest bytes at `outputLogBytesMax`, so a new shard starts well below that size. */
 const SHARD_BYTES = LIMITS.outputLogBytesMax / 2
 
 /** The bytes from `begin` to `end` of a member's output lie at `offset` of the log `shard`. The index has these fields as doubles. */
@@ -32,11 +32,11 @@ const ENTRY_BYTES = 5 * Float64Array.BYTES_PER_ELEMENT
 const indexKey = (array: TaskId): string => `${array}-members`
 const shardKey = (array: TaskId, shard: number): string => `${indexKey(array)}-${shard}`
 
-/** The array to which a log belongs, if it is one of these. */
+/** The array that an index or shard log belongs to; `undefined` for any other log. */
 export const arrayOfLog = (key: string): TaskId | undefined =>
   /^(\d+)-members/.exec(key)?.[1] as TaskId | undefined
 
-/** A line after the output of a member that has failed. */
+/** The line appended to the output of a failed array member. */
 function failureNotice(array: TaskRecord, member: TaskRecord): Uint8Array {
   if (member.state !== 'failed') return new Uint8Array()
   const label = labelAt(present(array.array, 'an array'), positionOf(array.taskId, member.taskId))
@@ -52,7 +52,7 @@ export class MemberOutput {
   private readonly logs: OutputLogs
   private readonly scheduler: Scheduler
   private readonly find: (id: TaskId) => Submission | undefined
-  /** For each array, the log that this run of the node appends to. It is named by the position of its first member. */
+  /** Each array's current shard in this run of the node. A shard is numbered by the position of its first array member. */
   private readonly shards = new Map<TaskId, { readonly shard: number; readonly end: number }>()
 
   constructor(logs: OutputLogs, scheduler: Scheduler, find: (id: TaskId) => Submission | undefined) {
@@ -66,7 +66,7 @@ export class MemberOutput {
     try {
       await this.copy(members)
     } catch (thrown) {
-      // The counted ends may be wrong now.
+      // The cached end offsets may be wrong after a failed write.
       this.shards.clear()
       throw thrown
     }
@@ -136,7 +136,7 @@ export class MemberOutput {
     }
   }
 
-  /** @returns how far it has read when the node has dropped the member; `undefined` when nothing is left to read. */
+  /** @returns the offset reached if the node has dropped the array member; `undefined` when nothing is left to read. */
   private async readKnown(
     whole: Submission,
     position: number,
@@ -173,7 +173,7 @@ export class MemberOutput {
     for (let at = offset + Math.max(0, from - begin); at < last; ) at = await readOn(log, at, last, report)
   }
 
-  /** The end of a log moves only when a write is on disk, so it is counted here. */
+  /** Tracks end offsets itself, because a log's `end` advances only once a write is on disk. */
   private async placeFor(
     array: TaskId,
     position: number,
@@ -224,7 +224,7 @@ class IndexReader {
   }
 }
 
-/** For a reader that goes on after an interruption. */
+/** Skips the first `bytes` bytes, for a reader that resumes after an interruption. */
 function skipping(bytes: number, report: Report): Report {
   let left = bytes
   return async (event) => {

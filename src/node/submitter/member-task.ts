@@ -1,4 +1,4 @@
-/** The tasks that are the members of an array. */
+/** Builds the task for one member of an array. */
 
 import { LIMITS, type NodeId, present } from '../../base/index.ts'
 import { hasPlaceholder, withPlaceholders } from '../../base/values/index.ts'
@@ -35,7 +35,7 @@ export function memberOf(whole: TaskRecord, position: number, git: Git, self: No
     deadlineUnixMs,
     retries,
     attached: false,
-    // An array that takes what is free always has a member that waits.
+    // Without `atOnce`, members are created until one has to wait, so `noWait` must not apply to them.
     demand: array.atOnce === undefined && demand.noWait ? { ...demand, noWait: undefined } : demand,
     ...(machine !== undefined && { on: machine, ...fallbackOf({ on: machine }, self) }),
     ...(isFiller && { isFiller }),

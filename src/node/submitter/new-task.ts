@@ -10,7 +10,7 @@ import { AT_ONCE_ON_SMALL_MESH } from './placing.ts'
 type Batch = Pick<TaskRecord, 'retries' | 'after' | 'array'>
 
 export interface NewTask extends TaskSpec {
-  /** Given when the task must have the same names at whichever node it is submitted. Otherwise the names are random. */
+  /** Set when the task must have the same id and idempotency key on any node that submits it. Otherwise both are random. */
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey?: string } | undefined
 }
 
@@ -32,7 +32,7 @@ function arrayOf({ array, demand = {}, fallback, mayBind, on }: RunRequest): Tas
     throw new CodedError('input.invalid', { field: '--queue', got: `${demand.queue}`, accepts })
   }
   const { indices, lines, machines } = array
-  // A member with a reservation never falls back to this node.
+  // An array member with a reservation never falls back to this node.
   const mayFill = on === undefined || fallback !== 'local' || mayBind === true
   const atOnce = array.atOnce ?? machines?.length ?? (mayFill ? undefined : AT_ONCE_ON_SMALL_MESH)
   return newArray({

@@ -1,4 +1,4 @@
-/** Adds to the candidates what this node has placed on them, which their records show only a moment later. */
+/** Adds this node's own placements to the candidates, because the workers' records lag behind. */
 
 import type { PeerId, TaskId } from '../../base/index.ts'
 import {
@@ -10,7 +10,7 @@ import {
 } from '../../placement/index.ts'
 import { hasPlace, membershipOf, membersOf, type TaskRecord } from '../../task/index.ts'
 
-/** @param except the task to judge as if it had no place yet. */
+/** @param except a task to treat as not yet placed. */
 export function withPlacedTasks(
   candidates: readonly Candidate[],
   unfinished: readonly TaskRecord[],
@@ -36,7 +36,7 @@ export function withPlacedTasks(
   return Array.from(nodes.values(), (node) => {
     const capacity = capacities.get(node.peer)
     if (capacity === undefined) return node
-    // The record does not say whose tasks it counts, and an older worker counts members among them.
+    // Take the maximum, because the record's count may include this node's tasks. Older workers include array members in it too.
     const recorded = (node.capacity?.plainTasks ?? 0) - (capacity.isCounted ? 0 : capacity.reservingTasks)
     return { ...node, capacity: { ...capacity, plainTasks: Math.max(capacity.plainTasks, recorded) } }
   })
@@ -47,7 +47,7 @@ interface Kind {
   times: number
 }
 
-/** The tasks that have a place. Those that need the same on the same machine count as one, because there can be hundreds. */
+/** The placed tasks. Tasks with equal needs on the same machine are grouped, because there can be hundreds. */
 function kindsOf(unfinished: readonly TaskRecord[], except: TaskId | undefined): readonly Kind[] {
   const singles: Kind[] = []
   const many: Kind[] = []
@@ -68,7 +68,7 @@ function kindsOf(unfinished: readonly TaskRecord[], except: TaskId | undefined):
   return [...singles, ...many]
 }
 
-/** A group that gathers its machines stands in for the members that it has not made yet. */
+/** While a group acquires its machines, it also occupies those of the ranks that it has not created yet. */
 function placesOf(
   record: TaskRecord,
   unfinished: readonly TaskRecord[],

@@ -1,10 +1,9 @@
 /**
- * Finds places for the tasks of this node, and scans the queue for tasks that must wait.
+ * Places this node's tasks on workers, and rescans the tasks that must wait.
  *
- * The queue is made of the tasks in state `queued` in the journal. Nothing else is written, and a restart finds them
- * there. All waiting tasks are scanned together, in the order of their turns (`placement/waiting.ts`), whenever
- * something about the mesh or a task has changed (`ScanBasis`). Changes that no event announces, such as the end of
- * a maintenance, are noticed within a second. A task that has a place is not scanned again.
+ * The queue consists of the journal's tasks in state `queued`, so it survives a restart without storage of its own. All waiting tasks are
+ * scanned together, in queue order (`placement/waiting.ts`), whenever the mesh or a task has changed (`ScanBasis`). Changes that no event
+ * announces, such as the end of a maintenance, are noticed within a second. A placed task is not scanned again.
  */
 
 import {
@@ -76,13 +75,13 @@ import {
 import type { Submitter } from './submitter.ts'
 
 const SCAN_MS = 1000
-/** Changes come in bursts, and one scan serves all of them. */
+/** Debounces scans, because changes come in bursts. */
 const SOON_MS = 10
-/** After each scan the queue rests for this many times as long as the scan took. */
+/** The minimum pause after a scan, as a multiple of the scan's duration. */
 const REST_FACTOR = 9
 /** A node that refused a task is asked again when its record has changed, or after this time. */
 const REFUSAL_MS = 30_000
-/** Stands for the session of tasks that name none. */
+/** The session key of tasks that have no session. */
 const COMMON_SESSION = ''
 
 /** A refusal, and the worker's record at that time. */
@@ -118,7 +117,7 @@ interface PlacementParts {
 }
 
 export class PlacementQueue {
-  /** A rollout replaces this. */
+  /** Overridden during a rollout. */
   isOutsideCanary: (task: Pick<AboutTask, 'demand' | 'channel'>) => boolean = () => false
   private readonly init: PlacementQueueInit
   private readonly node: PlacementParts
@@ -131,7 +130,7 @@ export class PlacementQueue {
   private basis = new ScanBasis()
   private readonly lastTurns = new Map<string, number>()
   private turn = 0
-  /** GPUs that waiting tasks would get if the models left them. */
+  /** GPUs that waiting tasks would get if the models on them were unloaded. */
   private toClear: ReadonlyMap<PeerId, readonly string[]> = new Map()
   /** Sleeping machines that waiting tasks would get. */
   private toWake: readonly PeerId[] = []
@@ -149,7 +148,7 @@ export class PlacementQueue {
     })
   }
 
-  /** Finds a place for a task that has none, and returns it as the event that the task's core waits for. */
+  /** Tries to place a task, and returns the outcome as an event for the task's state machine. */
   place(record: TaskRecord, exclude: readonly PeerId[], short?: Shortage): SubmitterEvent {
     if (short !== undefined) {
       this.shortages.set(short.peer, { ...short, ...this.refusalOf(short.peer) })
@@ -161,14 +160,14 @@ export class PlacementQueue {
     const choice = choose(task, candidates, avoidingFailures(record, task, candidates, policy))
     const hold = holdOf(record)
     const before = takesTurns(record) ? heldBack(this.records()).get(record.taskId) : undefined
-    // A sweep never leaves a core free, so a run of a schedule has to stand in line.
+    // A scheduled run queues despite `noWait`, because a large array may never leave a core free.
     const isInLine = record.schedule !== undefined && lacksOnlyFree(choice) !== undefined
     const isHeldBack = hold !== undefined && hold.reason !== 'array_at_work'
     const mayWait = record.demand.noWait !== true || before !== undefined || isHeldBack || isInLine
     if (choice.surface === 'none' && (choice.nearest === undefined || !mayWait)) {
       const missing = missingSwitches(task, candidates, policy, this.init.config.remote.switchedOffBecause)
       const plan = place(task, candidates, policy)
-      // The sentences of these reasons lack the sizes and names that the user needs.
+      // The standard texts of these reasons lack the sizes and names that the user needs.
       const facts = plan.verdicts.flatMap(({ reasons, conditions }) =>
         reasons.every((one) => one === 'gpu_too_small' || one === 'option_unmet') ? conditions : [],
       )
@@ -191,7 +190,7 @@ export class PlacementQueue {
       const canMakeSpace = candidates.some((node) => hasModelOnGpu(node) || node.sleep !== undefined)
       this.scanIn(canMakeSpace ? SOON_MS : reservationOf(task.resources) ? CLAIM_AFTER_MS : SCAN_MS)
     }
-    // Turns matter only while other tasks wait.
+    // Fairness between sessions matters only while other tasks wait.
     else if (this.next !== undefined) this.tookTurn(record.demand.session)
     const event = eventOf(choice)
     if (event.type !== 'placed' || choice.reason !== 'local_queue_default') return event
@@ -204,7 +203,7 @@ export class PlacementQueue {
     return coresFor(this.taskOf(about), this.members(), { ...policyOf(this.init.config), exclude: new Set() })
   }
 
-  /** The verdict of placement on a task now, in whatever state it is, and how many waiting tasks come before it. */
+  /** The current placement plan for a task in any state, and the number of waiting tasks ahead of it. */
   explain(about: AboutTask & Pick<TaskRecord, 'retries'>): {
     readonly plan: PlacementPlan
     readonly ahead: number | undefined
@@ -220,7 +219,7 @@ export class PlacementQueue {
     return { plan, ahead: at < 0 ? undefined : at }
   }
 
-  /** The verdicts of placement on the first tasks that wait, in the order of their turns. */
+  /** The placement plans of the first `max` waiting tasks, in queue order. */
   waiting(max: number): readonly { readonly taskId: TaskId; readonly plan: PlacementPlan }[] {
     const records = this.records()
     const queued = waitingForCapacity(records)
@@ -234,12 +233,12 @@ export class PlacementQueue {
     })
   }
 
-  /** The verdict of placement on a task, without a scan of the queue. */
+  /** The placement plan for a task, ignoring the queue. */
   planFor(about: AboutTask): PlacementPlan {
     return place(this.taskOf(about), this.members(), { ...policyOf(this.init.config), exclude: new Set() })
   }
 
-  /** Whether one of these nodes could run the task, now or after a wait. */
+  /** Whether any node that `isAsked` selects could run the task, now or after a wait. */
   mayRunOn(about: AboutTask, isAsked: (peer: PeerId) => boolean): boolean {
     const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
     return mayRunOn(this.taskOf(about), this.members(), policy, isAsked)
@@ -250,12 +249,12 @@ export class PlacementQueue {
     return this.members().find(({ peer }) => peer === attempt?.peer)?.surface
   }
 
-  /** Something about the mesh has changed. */
+  /** Schedules an early scan if tasks are waiting. Called when the mesh has changed. */
   changed(): void {
     if (this.next !== undefined) this.scanIn(SOON_MS)
   }
 
-  /** The same nodes may be judged differently from now on. */
+  /** Forces a full scan, because a new policy can give different results for unchanged nodes. */
   policyChanged(): void {
     this.basis = new ScanBasis()
     this.changed()
@@ -330,7 +329,7 @@ export class PlacementQueue {
     this.renewClaims()
   }
 
-  /** The new task with the kind of its GPUs, where the mesh decides that. */
+  /** Fills in a new task's `gpu_kind` if the mesh's machines determine it. */
   withGpuKind<About extends AboutTask>(about: About): About {
     const { demand } = about
     if ((demand.resources?.gpus ?? 0) === 0) return about
@@ -349,7 +348,7 @@ export class PlacementQueue {
   }
 
   private taskOf(about: AboutTask): PlacementTask {
-    // An array is judged as its next member.
+    // An array is evaluated with the requirements of its next member.
     const isFiller = memberKindOf(about, (member) => this.coresFor(member)) === 'filler'
     const judged = this.init.config.bindsTasks ? about : { ...about, mayBind: false }
     const task = this.applyFilters(placementTaskOf(isFiller ? asFiller(judged) : judged))
@@ -393,7 +392,7 @@ export class PlacementQueue {
     this.lastTurns.set(session, ++this.turn)
   }
 
-  /** How much each session with unfinished tasks uses. The turns of other sessions are forgotten. */
+  /** The usage of each session with unfinished tasks. Also removes all other sessions from `lastTurns`. */
   private shares(records: readonly TaskRecord[]): ReadonlyMap<string, Share> {
     const shares = new Map<string, Share>()
     for (const record of records) {
@@ -456,7 +455,7 @@ export class PlacementQueue {
     })
   }
 
-  /** All nodes with what is reserved there. @param except the task to judge as if it had no place yet. */
+  /** All nodes with their reservations. @param except a task to treat as not yet placed. */
   private candidates(except?: TaskId): readonly Candidate[] {
     for (const entry of this.shortages) if (!this.isInForce(entry)) this.shortages.delete(entry[0])
     const nodes = this.members().map(({ capacity, ...node }) => {
@@ -496,9 +495,8 @@ function eventOf(choice: Choice): SubmitterEvent {
 }
 
 /**
- * Remembers the inputs of the last scan of the queue. The next scan would find the same as long as no task, node or
- * refusal has changed and no time has come that matters to a waiting task. A long queue therefore costs nothing while
- * nothing happens.
+ * Remembers the inputs of the last queue scan. The next scan is skipped unless a task, node or refusal has changed, or a waiting task has
+ * reached a time limit. A long queue therefore costs nothing while nothing happens.
  */
 class ScanBasis {
   private tasks: readonly (TaskRecord | string)[] = []
@@ -525,18 +523,15 @@ class ScanBasis {
   }
 }
 
-/**
- * Records are replaced, never changed. The record of a running task is replaced with each piece of output, but only its
- * place matters here.
- */
+/** Records are immutable and compared by identity. A running task's record changes with all output, so only its node is compared. */
 const taskPart = (record: TaskRecord): TaskRecord | string =>
   record.state === 'queued' ? record : `${record.taskId} ${record.attempt?.peer}`
 
-/** Round trips and the notices on sleeping machines change all the time, and no task waits because of them. */
+/** Omits round-trip times and notices about sleeping machines, which change constantly and never make a task wait. */
 const withoutNoise = (key: string, value: unknown): unknown =>
   key === 'rttMs' || key === 'notice' ? undefined : value
 
-/** The times at which something about a waiting task changes by itself. */
+/** The times at which a waiting task must be rescanned even if nothing else has changed. */
 function timesOf({ state, createdUnixMs, deadlineUnixMs }: TaskRecord): readonly number[] {
   if (state !== 'queued') return []
   return [createdUnixMs + LIMITS.passedOverMsMax, deadlineUnixMs ?? Number.POSITIVE_INFINITY]

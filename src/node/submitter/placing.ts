@@ -1,4 +1,4 @@
-/** Translates a task's record into the question that placement answers. */
+/** Translates a task's record into the input for placement. */
 
 import { type NodeId, nodeId, workTypeOf } from '../../base/index.ts'
 import { type Candidate, choose, type PlacementPolicy, type PlacementTask } from '../../placement/index.ts'
@@ -33,7 +33,7 @@ export type AboutTask = Pick<
   | 'mayBind'
 >
 
-/** Whether the task may begin on another machine when its own is lost. */
+/** Whether the task may restart on another machine when its worker is lost. */
 function movesOf(about: AboutTask): PlacementTask['moves'] {
   const { on, group, fallback, mayBind, work } = about
   if (group !== undefined || fallback === 'none' || isForNow(work)) return undefined
@@ -63,7 +63,7 @@ export function placementTaskOf(about: AboutTask): PlacementTask {
   }
 }
 
-/** A retry goes to another node that has free capacity and has not failed, because the fault may be that of the machine. */
+/** A retry prefers a free node on which the task has not failed, because the machine may have caused the failure. */
 export function avoidingFailures(
   { retries }: Pick<TaskRecord, 'retries'>,
   task: PlacementTask,
@@ -83,8 +83,8 @@ export function policyOf(config: NodeConfig): Omit<PlacementPolicy, 'exclude'> {
 }
 
 /**
- * The policy of a task whose user may have named none. By default, a task for a named machine fails rather than run on
- * this one (ADR 0032), and a task that needs certain hardware never moves here by itself.
+ * Fills in the default fallback policy. By default, a task for a named machine fails rather than run locally (ADR 0032), and a task that
+ * needs specific hardware never moves here automatically.
  */
 export function fallbackOf(
   {
@@ -103,13 +103,13 @@ export function checkRequestedNode(on: string | undefined, known: readonly NodeI
   if (on !== undefined && !known.includes(nodeId(on.toLowerCase()))) throw noSuchNode(on, known)
 }
 
-/** A mesh with fewer cores runs this many members at a time, because many of them wait for a disk or the network. */
+/** Array concurrency on a mesh with fewer cores than this. It exceeds the core count because many tasks wait for disk or network. */
 export const AT_ONCE_ON_SMALL_MESH = 4
 
-/** `asked`: what the options of the array say. `filler`: one core besides. `few`: nothing, because the mesh is too small to count cores. */
+/** What an array member reserves. `asked`: the requested resources. `filler`: one core in addition. `few`: no core, because the mesh is too small. */
 export type MemberKind = 'asked' | 'filler' | 'few'
 
-/** Decides the reservation of the next member of an array. Members that have GPUs of their own are limited by those. */
+/** Decides what the next array member reserves. Members with exclusive GPUs are already limited by the number of GPUs. */
 export function memberKindOf(whole: AboutTask, coresFor: (member: AboutTask) => number): MemberKind {
   const {
     array,

@@ -1,6 +1,7 @@
 /**
- * Downloads the files that a task has made or changed. It begins when the result is final, and goes on over restarts. While the worker cannot be
- * reached, it tries again now and then, and at once when a user waits for the task. The files of earlier attempts come only on request.
+ * Downloads the files that a task has created or changed. The download begins when the result is final and survives restarts. While the
+ * worker is unreachable, it is retried periodically, and at once when a user waits for the task. Files of earlier attempts are downloaded
+ * only on request.
  */
 import { CodedError, LIMITS, toCodedError } from '../../base/index.ts'
 import {
@@ -18,7 +19,7 @@ interface ResultDownloadInit {
   readonly context: Pick<SubmitterContext, 'resultDownloads' | 'isStopped'>
   readonly record: () => TaskRecord
   readonly report: (progress: FilesProgress) => void
-  /** Called after each try. @param attempt the number of the earlier attempt whose files are meant. */
+  /** Called after each download, successful or not. @param attempt set if the files belong to an earlier attempt. */
   readonly told: (home: DownloadState, attempt?: number) => void
   readonly noted: (change: Pick<NonNullable<TaskRecord['folder']>, 'checkpoint'>) => void
 }
@@ -45,7 +46,7 @@ export class ResultDownload {
     return isMissing && outcome?.files !== undefined
   }
 
-  /** Earlier attempts that may have left a shared copy last, and so have the results of other members. */
+  /** Earlier attempts that may have been the last to use a shared copy, and so may hold the results of other array members. */
   get sharedAttempts(): readonly EarlierAttempt[] {
     const { work, earlier = [] } = this.init.record()
     if (filesOf(work)?.shared === undefined) return []
@@ -54,12 +55,12 @@ export class ResultDownload {
     )
   }
 
-  /** Those that fail stay in `sharedAttempts`. */
+  /** Downloads the files of `sharedAttempts`. Attempts whose download fails stay in that list. */
   async getShared(): Promise<void> {
     for (const { number } of this.sharedAttempts) await this.get(number).catch(() => undefined)
   }
 
-  /** Brings what comes by itself when the task has ended. A failure is in the record. */
+  /** Runs the automatic downloads after the task has ended. A failure is stored in the task's record. */
   async afterEnd(): Promise<void> {
     if (this.sharedAttempts.length > 0) await this.getShared()
     if (this.isExpected) await this.try()
@@ -67,8 +68,8 @@ export class ResultDownload {
   }
 
   /**
-   * Puts the checkpoints that this node has fetched into the folder, unless the results of the task are there, which are newer.
-   * @param isAsked a user needs them. Version 0.2 has fetched checkpoints without a word in the record.
+   * Puts the fetched checkpoints into the folder, unless it already has the task's results, which are newer.
+   * @param isAsked a user requested them, so check even if the record lists none: version 0.2 did not record fetched checkpoints.
    */
   checkpoints(isAsked: boolean): Promise<DownloadState | undefined> {
     const { context, record, noted: recorded } = this.init
@@ -96,7 +97,7 @@ export class ResultDownload {
     return this.placingCheckpoints
   }
 
-  /** Resolves when the files are home, or when this try has failed. @param isAsked a user wants files that would stay at the worker. */
+  /** Resolves when the download has finished or failed. @param isAsked a user requested files that would otherwise stay on the worker. */
   try(isAsked = false): Promise<void> {
     this.trying ??= this.bring(isAsked).finally(() => {
       this.trying = undefined
@@ -105,8 +106,9 @@ export class ResultDownload {
   }
 
   /**
-   * For a user who wants files that would stay at the worker.
-   * @returns what has come, if the record does not say it. @throws CodedError `task.files_absent`, `task.files_unreported`, `net.*`
+   * Downloads files at a user's request.
+   * @returns the download state, unless the task's record holds it.
+   * @throws CodedError `task.files_absent`, `task.files_unreported`, `net.*`
    */
   async get(attempt?: number): Promise<DownloadState | undefined> {
     const { state, attempt: newest, folder } = this.init.record()
@@ -131,7 +133,7 @@ export class ResultDownload {
     told(homeWith({ state: 'home' }), earlier?.number)
   }
 
-  /** Without a number: the files of the result, or else the newest ones that an earlier attempt has left. */
+  /** Selects whose files to use. Without `attempt`: the final result's, or else those of the newest earlier attempt that has any. */
   private meant(attempt: number | undefined): EarlierAttempt | 'result' | undefined {
     const { outcome, attempt: newest, earlier = [] } = this.init.record()
     if ((attempt === undefined || attempt === newest?.number) && outcome?.files !== undefined) return 'result'
@@ -140,7 +142,7 @@ export class ResultDownload {
     )
   }
 
-  /** A worker that has crashed right after the start knows nothing of the attempt, and reports no end. It has its files all the same. */
+  /** Downloads from an attempt without an outcome: a worker that crashed right after the start never reports, but still has the files. */
   private getSilent(attempt: number | undefined): Promise<boolean> {
     const { context, record, report, told } = this.init
     return this.inTurn(async () => {
@@ -162,7 +164,7 @@ export class ResultDownload {
     })
   }
 
-  /** No worker has reported files. There may be checkpoints here, or files of a command whose end could not be proven. */
+  /** The fallback when no worker has reported files: local checkpoints, or files of a command whose termination was not confirmed. */
   private async getUnreported(attempt: number | undefined): Promise<DownloadState> {
     const { attempt: newest, folder, state } = this.init.record()
     const absence = this.absence(attempt)
@@ -204,7 +206,7 @@ export class ResultDownload {
     return done
   }
 
-  /** The record on disk says what became of the files. Until then a crash would make this node ask for them again. */
+  /** Releases the files once the download state is on disk. Before that, a crash would make this node request them again. */
   recorded(attempt?: number): void {
     const { context } = this.init
     const record = this.init.record()
@@ -220,7 +222,7 @@ export class ResultDownload {
     if (files === undefined) return
     const { files: count, bytes } = files
     if (count + files.deleted + (files.folders ?? 0) === 0) return told(homeWith({ state: 'home' }))
-    // After a cancel the prompt comes back at once. After Ctrl-C, the command may have saved its work.
+    // A cancel skips the download, so that the prompt returns at once. Ctrl-C allows one, because the command may have saved its work.
     const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
     const isKept = bytes > (outcome?.cause === 'cancelled' ? cancelledMax : LIMITS.resultDownloadBytesMax)
     if (isKept && !isAsked && filesOf(record().work)?.shared === undefined)

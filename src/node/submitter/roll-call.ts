@@ -1,7 +1,7 @@
 /**
- * After a start, the journal may be an older copy, or another process may be running on a copy of it. It then lacks
- * attempts that no lease protects. So a task from the journal begins a new attempt only after the other machines have said
- * that they do not run it (ADR 0070). A task that names its machine needs no roll call: that worker refuses a second attempt.
+ * At startup, the journal may be an older copy, or another process may be running on a copy of it. The journal may then be missing bound
+ * attempts, which no lease protects. So a recovered task begins a new attempt only after the other machines have confirmed that they are
+ * not running it (ADR 0070). A task that names its machine needs no roll call, because that worker refuses a second attempt.
  */
 
 import { z } from 'zod'
@@ -17,9 +17,9 @@ import type { Scheduler, Transport } from '../transport/ports.ts'
 import { SETTLING_MS } from './submitter-context.ts'
 
 const ANSWER_MS = 2000
-/** Two processes with one identity take each other's connections until one of them ends, which takes less than this (ADR 0027). */
+/** Two processes with one identity displace each other's connections until one exits, which takes less than this (ADR 0027). */
 const COPY_NOTICED_MS = 30_000
-/** Present from the moment when peers remember more than this disk, until every machine has answered. */
+/** Store key of a flag that is set when peers reveal that this disk is an older copy, and cleared once every machine has answered. */
 const RESTORED_KEY = 'restored'
 
 const RUNNING_TASKS = peerRequest('worker.tasks', {
@@ -34,7 +34,7 @@ interface RollCallInit {
   readonly scheduler: Scheduler
   readonly registry: Pick<MemberRegistry, 'list' | 'isAdmitted' | 'nameOf' | 'roleOf'>
   readonly meta: MetaStore
-  /** The tasks of this submitter that the worker of this node runs. */
+  /** The ids of the tasks that the local worker runs for `submitter`. */
   readonly runningFor: (submitter: PeerId) => readonly number[]
   /** Whether the peer is known to be too old for bound tasks. */
   readonly isTooOld: (peer: PeerId) => boolean
@@ -44,7 +44,7 @@ interface RollCallInit {
 
 export class RollCall {
   private readonly init: RollCallInit
-  /** The first and last id of each task from the journal. The members of an array follow its own id. */
+  /** The id range of each task recovered from the journal. The ids of array members directly follow the array's id. */
   private inherited: readonly (readonly [number, number])[] = []
   private readonly running = new Map<PeerId, ReadonlySet<number>>()
   private readonly asking = new Set<PeerId>()
@@ -72,7 +72,7 @@ export class RollCall {
       ])
   }
 
-  /** The other machines may have told this node that its disk is older than they remember. */
+  /** Sets the restored flag if peers have reported that this node's disk is an older copy. */
   observe(): void {
     if (this.isRestored || this.inherited.length === 0 || !this.init.isDiskOlder()) return
     this.setRestored(true)
@@ -124,10 +124,10 @@ export class RollCall {
     try {
       const now = await this.init.rpc.request(peer, RUNNING_TASKS, undefined, ANSWER_MS)
       const before = this.running.get(peer)
-      // Attempts that this process has begun since the first answer are in its journal.
+      // Ignore tasks that are new since the first answer: this process started them, so they are in its journal.
       this.running.set(peer, new Set(now.filter((id) => before?.has(id) !== false)))
     } catch {
-      // The task asks again.
+      // The waiting task retries the request.
     }
     this.asking.delete(peer)
   }

@@ -53,12 +53,15 @@ import { taskView } from './task-views.ts'
 
 /** The parts of the node that a submission uses, and a callback to its submitter. */
 export interface SubmissionContext extends SubmitterContext {
-  /** The task has its final result. */
+  /** Called when the task has its final result. */
   readonly ended: (submission: Submission) => void
   readonly find: (id: TaskId) => Submission | undefined
 }
 
-/** After a restart, an array makes a member again that was never offered. One that follows edits would lose its snapshot. */
+/**
+ * An array member that was never offered needs no journal write, because its array recreates it after a restart. The exception is a
+ * member that follows edits, which would lose its snapshot.
+ */
 const canBeMadeAgain = ({ partOf, work, attempts, folder, state }: TaskRecord): boolean =>
   partOf !== undefined &&
   attempts === 0 &&
@@ -73,7 +76,7 @@ export class Submission {
   /** Standard input for the command; `undefined` when it reads from `/dev/null`. */
   readonly input: TaskInput | undefined
   readonly resultDownload: ResultDownload
-  /** Keys of the window are the standard input. */
+  /** Whether standard input comes from the user's terminal. */
   private readonly isTyped: boolean
   /** Resolves when the task is on disk. From then on it is certain to get a result. */
   readonly accepted: Promise<void>
@@ -109,7 +112,7 @@ export class Submission {
     this.lease = new TaskLease({
       context,
       record: () => task.record,
-      // A terminal outlives almost an hour without the authority, such as the sleep of the only voter.
+      // A terminal gets the maximum TTL, so it survives almost an hour without the authority, as when the only voter sleeps.
       ttlMs: hasTerminal(task.record.work) ? LIMITS.leaseTtlMsMax : context.leaseTtlMs,
       logger: this.logger,
       tell: (event) => this.handle(event),
@@ -149,19 +152,19 @@ export class Submission {
     return this.settled
   }
 
-  /** The record that this run of the node has written last. */
+  /** The last record written to the journal since the node started. */
   onDisk: TaskRecord | undefined
-  /** How far the files have travelled. */
+  /** The progress of the file upload or download. */
   moved: FilesMoved | undefined
-  /** The newest report about the image, until the state changes. */
+  /** The latest progress of the image pull. Cleared when the task's state changes. */
   pull: Pull | undefined
-  /** Resolves when the task has ended and its files are home, or when it is known why they are not. */
+  /** Resolves when the task has ended and its result download has finished, failed or been skipped. */
   readonly home = async (): Promise<void> => {
     await this.ended
     await this.resultDownload.afterEnd()
   }
 
-  /** An array learns of results with the end of their member, and here of those that come later or from an earlier attempt. */
+  /** Records a download. Also updates the array if the download is late or from an earlier attempt; `member-ended` covers the rest. */
   private recordHome(home: DownloadState, attempt: number | undefined): void {
     const { partOf, folder, taskId, attempt: newest, earlier } = this.task.record
     const whole = partOf && this.context.find(partOf)
@@ -181,7 +184,7 @@ export class Submission {
     this.handle({ type: 'files-home', home, attempt })
   }
 
-  /** The folder is uploaded as it is now. @throws CodedError */
+  /** Rescans the folder, so that its current content is uploaded. @throws CodedError */
   async rescan(): Promise<void> {
     const git = await this.context.resultDownloads().rescan(this.task.record)
     if (git !== undefined) this.handle({ type: 'folder-noted', change: { git } })
@@ -202,7 +205,7 @@ export class Submission {
     throw new CodedError('task.no_such_attempt', { taskId: this.task.taskId, attempt })
   }
 
-  /** Resolves when the record is on disk with all changes so far that asked for that. */
+  /** Resolves when all journal writes requested so far are on disk. */
   async written(): Promise<void> {
     while (this.isWriting && !this.context.isStopped()) await this.writing
   }
@@ -225,7 +228,7 @@ export class Submission {
     }
   }
 
-  /** Passes on what a person types in the window of the command, until the task ends. */
+  /** Forwards the user's keystrokes to the command's terminal until the task ends. */
   async type(pieces: AsyncIterable<Uint8Array>): Promise<void> {
     if (this.isTyped) return await this.input?.take(pieces)
     for await (const keys of pieces) this.tellWindow({ type: 'remote_task_keys', keys })
@@ -246,7 +249,7 @@ export class Submission {
     this.context.link.send(attempt.peer, { ...nextChange, ...attemptFields(idempotencyKey, attempt) })
   }
 
-  /** A terminal without a window ends after a while. Each new window begins that time again. */
+  /** Starts or restarts the timeout that cancels a terminal task with no client attached. */
   endUnseen(): void {
     this.stopUnseen?.()
     const end = (): void => {
@@ -255,7 +258,7 @@ export class Submission {
     this.stopUnseen = this.context.scheduler.after(LIMITS.terminalUnseenMsMax, end)
   }
 
-  /** Adds output of a member. Resolves when the log and the reader have it. */
+  /** Appends a rank's output to this group task. Resolves when the log and the reader have it. */
   print(stream: 'stdout' | 'stderr', chunk: Uint8Array): Promise<void> {
     return new Promise((resolve) => this.passOn({ stream, chunk }, resolve))
   }
@@ -274,13 +277,13 @@ export class Submission {
     if (hasTerminal(this.task.record.work)) this.endUnseen()
   }
 
-  /** The reader is gone, and the task ends with it. An interrupted command keeps its time to save. */
+  /** Cancels the task because its reader has disconnected. An interrupted command keeps its grace period to save its work. */
   abandon(): void {
     this.leave()
     if (this.task.record.isInterrupted !== true) this.cancel()
   }
 
-  /** A lease for this task has ended: a grant that waits for the end of the old lease is requested at once. */
+  /** Called when a lease of this task ends. A lease request that was waiting for that is retried at once. */
   leaseEnded(leaseId: LeaseId, how: 'released' | 'expired' | 'forced'): void {
     if (how === 'forced') this.handle({ type: 'lease-revoked', leaseId, isForced: true })
     if (how !== 'released') this.handle({ type: 'lease-expired', leaseId })
@@ -322,8 +325,8 @@ export class Submission {
   }
 
   /**
-   * Carries out effects in order, up to the next write. An effect that leads to another event at once, such as an offer
-   * that cannot be sent, is followed by the new effects after all earlier ones.
+   * Carries out effects in order, up to the next write. If an effect triggers an event synchronously, such as an offer that cannot be
+   * sent, the new effects are queued behind the existing ones.
    */
   private proceed(): void {
     if (this.isProceeding) return
@@ -345,7 +348,7 @@ export class Submission {
         if (canBeMadeAgain(effect.record)) return
         this.writing = this.write(this.newest(effect.record)).catch((thrown: unknown) => {
           this.context.fatal(toCodedError(thrown))
-          // Nothing is written after a failed write.
+          // Never resolves, so that nothing is written after a failed write.
           return new Promise<void>(() => undefined)
         })
         return
@@ -383,8 +386,8 @@ export class Submission {
   }
 
   /**
-   * Takes the later records that one write can cover from the waiting effects. It stops at an effect that a restart could miss. The
-   * lines of an array only have to precede its last record.
+   * Coalesces queued journal writes and returns the newest record. Stops at an effect that a restart could lose. An array's output only
+   * has to be written before its final record.
    */
   private newest(record: TaskRecord): TaskRecord {
     let newest = record
@@ -403,7 +406,7 @@ export class Submission {
   /** One write at a time. Changes during a write wait for the next one. */
   private async write(record: TaskRecord): Promise<void> {
     this.isWriting = true
-    // No worker is asked again for the output of a task that has its result.
+    // Persist the output first: once the final record is written, output is never requested from the worker again.
     if (isFinal(record.state)) await this.output.kept
     if (this.lateOutput.kept !== undefined) await this.lateOutput.kept
     if (this.context.isStopped()) return
@@ -468,7 +471,7 @@ export class Submission {
   private giveInput(to: Attempt): void {
     const { peer, nodeId } = to
     const { link, takesInput } = this.context
-    // After a restart of this node, the record of that node may not be here yet. A terminal only runs where input is known.
+    // Skip the check for terminals: they are placed only on workers that support input, and after a restart the worker's record may be missing.
     if (!hasTerminal(this.task.record.work) && !takesInput(peer))
       return void this.reader.say({ type: 'input-unused', node: nodeId })
     const attempt = attemptFields(this.task.record.idempotencyKey, to)
@@ -518,7 +521,7 @@ export class Submission {
     }
     if (hasSecrets(record.work)) this.context.secrets().release(record.taskId)
     this.context.ended(this)
-    // The end of the output may be missing. The log learns that at the same time, so settling waits for it.
+    // Wait for pending log writes, which may include a gap for missing output at the end.
     void Promise.resolve(this.output.kept).then(() => this.settle())
   }
 

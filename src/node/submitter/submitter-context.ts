@@ -30,9 +30,7 @@ import type { LeaseReturns } from './lease-returns.ts'
 import type { AboutTask } from './placing.ts'
 import type { TaskSecrets } from './task-secrets.ts'
 
-/**
- * A node that has just started knows no other node yet. Connections and records arrive within this time, or not soon.
- */
+/** How long a newly started node waits for its peers' connections and records. Any that take longer are unlikely to come soon. */
 export const SETTLING_MS = 3000
 
 export type Git = NonNullable<TaskRecord['folder']>['git']
@@ -41,15 +39,16 @@ export type Git = NonNullable<TaskRecord['folder']>['git']
 export interface ResultDownloads {
   /** Calls back after a while, unless the node stops. */
   later(callback: () => void): void
-  /** @param of an earlier attempt instead of the one that has ended the task. @throws CodedError */
+  /** Downloads the result files. @param of an earlier attempt to use instead of the final one. @throws CodedError */
   bringHome(
     record: TaskRecord,
     report: (progress: FilesProgress) => void,
     of?: EarlierAttempt,
   ): Promise<DownloadState>
   /**
-   * What the newest attempt has made so far, or has left without a report. It stays at the worker, too.
-   * @returns `undefined` when the worker has nothing of it. @throws CodedError
+   * Downloads the newest attempt's partial or unreported files. The worker keeps its copy.
+   * @returns `undefined` when the worker has none.
+   * @throws CodedError
    */
   bringSoFar(
     record: TaskRecord,
@@ -57,15 +56,15 @@ export interface ResultDownloads {
   ): Promise<DownloadState | undefined>
   /** Puts the checkpoints of a task that has ended into its folder. @returns `undefined` when there are none. @throws CodedError */
   bringCheckpoints(record: TaskRecord): Promise<DownloadState | undefined>
-  /** The folder of a task that no node executes is uploaded as it is now. @throws CodedError */
+  /** Rescans the folder of a task that is not running, so that its current content is uploaded. @throws CodedError */
   rescan(record: TaskRecord): Promise<Git>
-  /** The task will not start again, and needs no snapshot of its folder. */
+  /** Called when the task has ended, so that the snapshot of its folder can be released. */
   ended(record: TaskRecord): void
-  /** Deletes them at the worker. @throws CodedError */
+  /** Deletes the result files on the worker. @throws CodedError */
   drop(record: TaskRecord, of?: EarlierAttempt): Promise<void>
-  /** The worker of an earlier attempt need not keep its files any more. */
+  /** Lets the worker of an earlier attempt delete that attempt's files. */
   release(record: TaskRecord, of: EarlierAttempt): void
-  /** The files of the task are home, so neither the worker nor this node has to keep them. */
+  /** Called after the download, so that the worker and this node can discard their stored copies. */
   forget(record: TaskRecord): void
 }
 
@@ -120,7 +119,7 @@ export interface SubmitterContext {
   readonly isStopped: () => boolean
 }
 
-/** Remote work can be switched off while a task that has a place waits for its lease. Its offer then stays here. */
+/** Whether a message may be sent. An offer is withheld if remote work was switched off while the task waited for its lease. */
 export function canSend(
   { transport, isRemoteOff }: SubmitterContext,
   { attempt }: TaskRecord,
@@ -147,7 +146,7 @@ export const NO_RESULT_DOWNLOADS: ResultDownloads = {
 
 type Tell = (event: SubmitterEvent) => void
 
-/** Waits for a time, and tells the task with an event. */
+/** Emits `span-over` when the boot clock reaches `at`. */
 export function wakeAt({ clock, scheduler }: SubmitterContext, at: BootMs, tell: Tell): void {
   const poll = (): void => {
     const leftMs = at - clock.now()
@@ -158,7 +157,7 @@ export function wakeAt({ clock, scheduler }: SubmitterContext, at: BootMs, tell:
   poll()
 }
 
-/** Waits for a connection, and tells the task with an event. */
+/** Emits `peer-connected` if the peer is connected. Otherwise dials it, and emits `peer-lost` if that takes over `SETTLING_MS`. */
 export function reach({ transport, scheduler }: SubmitterContext, peer: PeerId, tell: Tell): void {
   const isThere = (): boolean => peer === transport.self || transport.isConnected(peer)
   if (isThere()) return tell({ type: 'peer-connected', peer })

@@ -1,7 +1,4 @@
-/**
- * The submitter's side of all tasks that were given to this node. It creates them, keeps the journal, and tells each
- * task about messages, connections and ended leases.
- */
+/** Manages all tasks submitted to this node: creates them, keeps the journal, and routes messages, connection changes and lease events to them. */
 
 import {
   CodedError,
@@ -50,7 +47,7 @@ import type { TaskIds } from './task-ids.ts'
 import type { Report } from './task-reader.ts'
 import { checkLimits, checkSize, workBytes, workOf } from './task-work.ts'
 
-/** Begins the keys of logs that are copies from other machines. Their feature removes them. */
+/** Key prefix of logs copied from other machines. The feature that copies them also removes them. */
 export const COPIED_LOG = 'copy-'
 
 interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'find' | 'isStopped'> {
@@ -64,7 +61,7 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'f
   readonly runsNoCommands?: boolean | undefined
   readonly sharesTasks?: boolean
   readonly withGpuKind: (record: TaskRecord) => TaskRecord
-  /** A task has ended, so what it had reserved is free. */
+  /** Called when an ended task frees its reservation. */
   readonly onFreed: () => void
   readonly onForgotten?: (records: readonly TaskRecord[]) => void
 }
@@ -79,7 +76,7 @@ export class Submitter {
   /** Unfinished tasks, in the order of their creation. */
   private readonly open = new Map<TaskId, Submission>()
   private readonly over = new EndedTasks((id) => this.get(id))
-  /** By idempotency key, which is what messages name. */
+  /** Keyed by idempotency key, which is how messages identify a task. */
   private readonly byKey = new Map<string, Submission>()
   /** The drivers of unfinished arrays. */
   private readonly arrays = new Map<TaskId, ArrayMembers>()
@@ -89,7 +86,7 @@ export class Submitter {
   private keepingOutput: Promise<void> = Promise.resolve()
   /** Size of the commands of all submissions. */
   private commandBytes = 0
-  /** Refused results of forgotten tasks. */
+  /** The number of refused results of tasks that were dropped from the journal. */
   private refusedBefore = 0
   private stage: 'running' | 'stopping' | 'stopped' = 'running'
 
@@ -133,7 +130,7 @@ export class Submitter {
       const outputEnd = hasOutput ? await submission.output.recover(known) : 0
       if (submission.isEnded) continue
       submission.handle({ type: 'recovered', outputEnd })
-      // Its window may be opened again.
+      // Give the user time to reattach to the terminal.
       if (hasTerminal(record.work)) submission.endUnseen()
     }
     for (const key of logs) if (this.submissions.has(arrayOfLog(key) as TaskId)) logs.delete(key)
@@ -212,7 +209,7 @@ export class Submitter {
         : { traceparent: newTraceparent(random) }),
       createdUnixMs: clock.wall(),
     })
-    // A member has the kind of its array or group.
+    // Array members and ranks inherit the GPU kind of their array or group.
     const record = isOfArray(task) || isMember(task.work) ? asked : this.init.withGpuKind(asked)
     if (takesTurns(record)) this.makeWayFor(record)
     const submission = this.adopt(record, reader)
@@ -250,7 +247,7 @@ export class Submitter {
     return submission
   }
 
-  /** Late results that were refused, those of forgotten tasks included. */
+  /** The number of late results refused, including those of tasks dropped from the journal. */
   get refusedResults(): number {
     const known = this.records().map(({ refusedResults }) => refusedResults)
     return known.reduce((sum, count) => sum + count, this.refusedBefore)
@@ -291,7 +288,7 @@ export class Submitter {
     return this.open.get(key.slice('task:'.length) as TaskId)
   }
 
-  /** Whether the key is that of a task of this node that was never offered to any. So nobody has used a lease for it. */
+  /** Whether `key` belongs to a local task that was never offered to a worker, so that no lease for it has been used. */
   isNew(key: ScopeKey): boolean {
     return this.openWith(key)?.task.record.attempts === 0
   }
@@ -345,7 +342,7 @@ export class Submitter {
         older.handle({ type: 'cancel-requested', replacedBy: newer.taskId })
   }
 
-  /** Follows the tasks that it comes after, and its members. @param settlingMs a node that has just started knows no other one yet. */
+  /** Starts watching the task's dependencies and driving its array or group. @param settlingMs the delay after a restart, while peers connect. */
   private awaitOthers(submission: Submission, settlingMs = 0): void {
     const { after = [], array, group } = submission.task.record
     for (const one of after) void followDependency(this.context, submission, one, this)
@@ -385,13 +382,13 @@ export class Submitter {
     const submission = this.byKey.get(message.idempotency_key)
     if (submission === undefined) return this.stage === 'stopped' ? undefined : this.dismiss(from, message)
     const { taskId, attempt } = submission.task.record
-    // A copy of this node must not extend the only lease of an attempt. The worker asks again.
+    // Ignore renewals of a bound attempt until the roll call settles, so a copy of this node cannot extend its only lease. The worker retries.
     const isOnlyLease = message.type === 'remote_task_renew' && attempt?.bound !== undefined
     if (!isOnlyLease || this.init.rollCall.isSettled(taskId))
       submission.handle({ type: 'message', from, message })
   }
 
-  /** A worker reports on a task that was removed long ago: the worker may stop it and forget it, too. */
+  /** Answers a message about a task that is no longer in the journal, so that the worker stops and discards it too. */
   private dismiss(from: PeerId, message: TaskMessage): void {
     const attempt = sameAttempt(message)
     if (message.type === 'remote_task_result') {
@@ -419,7 +416,7 @@ export class Submitter {
     this.forget(this.over.takeSurplus(record))
   }
 
-  /** Members stay known until their arrays have their output. */
+  /** Drops ended tasks. An array member is dropped only after its output is copied to its array. */
   private forget(oldest: readonly Submission[]): void {
     for (const { task } of oldest) this.commandBytes -= workBytes(task.record.work)
     const kept = oldest.filter(({ task: { record } }) => isOfArray(record) && hasMemberOutput(record))
@@ -459,7 +456,7 @@ const isOfArray = ({ partOf, work }: Pick<NewTask, 'partOf' | 'work'>): boolean 
 
 type Dependency = NonNullable<TaskRecord['after']>[number]
 
-/** Tells a task of the end of those that it comes after. */
+/** Waits for one `--after` dependency and reports its outcome to the dependent task. */
 async function followDependency(
   context: SubmitterContext,
   later: Submission,

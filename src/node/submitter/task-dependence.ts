@@ -1,7 +1,4 @@
-/**
- * Which machines a detached task needs. The user may be about to close the lid of the laptop that it was submitted to, and
- * is told first what happens to the task then.
- */
+/** Works out whether a detached task still needs its submitter, so that the user can be warned before closing the laptop's lid. */
 
 import type { PeerId } from '../../base/index.ts'
 import { isFinal, type TaskRecord } from '../../task/index.ts'
@@ -14,7 +11,7 @@ const START_MS_MAX = 6000
 
 interface Voters {
   readonly all: readonly PeerId[]
-  /** Those that this node can reach, itself included. */
+  /** The voters that this node can reach, including itself. */
   readonly there: readonly PeerId[]
 }
 

@@ -3,19 +3,16 @@ import { type TaskId, taskId } from '../../base/index.ts'
 
 const TASK_ID_BITS = 49
 
-/** Makes the names of tasks. It is passed in, because a simulation must be able to repeat them. */
+/** Generates task ids and idempotency keys. Injected, so that simulations are reproducible. */
 export interface TaskIds {
   newTaskId(): TaskId
   /** Chosen once per task, and the same for every attempt. */
   newIdempotencyKey(): string
 }
 
-/** Random names that cannot be guessed. */
+/** Cryptographically random ids and keys. */
 export const unpredictableTaskIds: TaskIds = {
-  /**
-   * The most random bits that fit into 15 digits. Among a thousand unfinished tasks, two with the same id occur in one
-   * of a billion meshes.
-   */
+  /** Uses as many random bits as fit into 15 digits. The chance of a collision among 1,000 unfinished tasks is one in a billion. */
   newTaskId() {
     const value = BigInt.asUintN(TASK_ID_BITS, randomBytes(8).readBigUInt64BE())
     return taskId(String(value === 0n ? 1n : value))

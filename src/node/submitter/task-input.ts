@@ -1,8 +1,8 @@
 /**
- * The standard input of one task. It keeps what the command has not read yet, so that an attempt that has read nothing can be replaced by
- * another one, and so that nothing is lost with a connection.
+ * The standard input of one task. Unread input is retained, so that it survives a lost connection, and so that an attempt that has read
+ * nothing can be replaced.
  *
- * Each message has a fixed cost at every hop. So while a full piece is under way or unread, input is gathered into full pieces.
+ * Each message has a fixed cost at every hop. So while a full piece is in flight or unread, further input is batched into full pieces.
  */
 import { LIMITS } from '../../base/index.ts'
 import type { TaskMessage } from '../../task/index.ts'
@@ -12,10 +12,10 @@ type Piece = Pick<Extract<TaskMessage, { type: 'remote_task_input' }>, 'offset' 
 export class TaskInput {
   private kept: Uint8Array[] = []
   private keptBytes = 0
-  /** Follows `kept`, and was not sent yet. */
+  /** Unsent input that follows `kept`. */
   private gathered: Uint8Array[] = []
   private gatheredBytes = 0
-  /** All bytes that the command has read. */
+  /** The total number of bytes that the command has read. */
   private readBytes: number
   private isEnded = false
   private readonly isTyped: boolean
@@ -24,8 +24,8 @@ export class TaskInput {
   private space: PromiseWithResolvers<void> | undefined
 
   /**
-   * @param isTyped the input comes from a terminal, which has no end: another window may follow.
-   * @param readBytes what the command had read before this node was restarted. The worker takes input from there on only.
+   * @param isTyped the input comes from a terminal and gets no EOF, because another client may attach.
+   * @param readBytes how much the command had read before this node restarted. The worker accepts input only from that offset.
    */
   constructor(isTyped: boolean, readBytes = 0) {
     this.isTyped = isTyped
@@ -33,8 +33,8 @@ export class TaskInput {
   }
 
   /**
-   * Takes the whole input, no faster than the command reads it. When the sender breaks off, the command gets no end, because it would take a part for
-   * the whole. Its task is cancelled in that case.
+   * Consumes the input, no faster than the command reads it. If the sender aborts, no EOF is sent, because the command would mistake
+   * partial input for complete. The task is cancelled in that case.
    */
   async take(pieces: AsyncIterable<Uint8Array>): Promise<void> {
     try {
@@ -48,7 +48,7 @@ export class TaskInput {
     if (!this.isTyped) this.end()
   }
 
-  /** Whether the sender may still wait to hear what the command has read. Its last peek can begin just below the limit. */
+  /** Whether the sender may still need read progress reports. Twice the limit, because its last peek can begin just below the limit. */
   get isPeekedAt(): boolean {
     return this.readBytes < 2 * LIMITS.inputPeekBytesMax
   }
@@ -89,7 +89,7 @@ export class TaskInput {
     if (this.isEnded) this.sendEnd()
   }
 
-  /** A worker has started the command, or is back: it gets everything that was not read. */
+  /** Sends all unread input. Called when a worker starts the command or reconnects. */
   begin(send: (piece: Piece) => void): void {
     this.send = send
     let offset = this.readBytes
@@ -100,12 +100,12 @@ export class TaskInput {
     if (this.isEnded && this.gatheredBytes === 0) this.sendEnd()
   }
 
-  /** @param bytes that the command has read in all. */
+  /** @param bytes the total that the command has read. */
   read(bytes: number): void {
     let left = bytes - this.readBytes
     if (left <= 0) return
     if (left > this.keptBytes) {
-      // This node was restarted, and does not know what it had sent before. What it keeps now is newer.
+      // The command has read input sent before this node restarted. The buffered input is newer, so keep all of it.
       this.readBytes = bytes
       return
     }
@@ -121,7 +121,7 @@ export class TaskInput {
     this.wakeWriter()
   }
 
-  /** The task has ended. Nobody needs to wait for space any more. */
+  /** Discards the input and unblocks the writer when the task has ended. */
   close(): void {
     this.isClosed = true
     this.kept = []

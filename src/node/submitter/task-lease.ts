@@ -1,6 +1,6 @@
 /**
- * The requests of one submitted task to the authority. Only the newest request counts; a lease that was granted for an
- * older one is returned. Long operations run in the background, and their results come back as events of the task.
+ * The lease requests of one submitted task. Each request supersedes the earlier ones, and a lease granted for a superseded request is
+ * released. Requests run in the background, and their results reach the task as events.
  */
 import {
   CodedError,
@@ -18,15 +18,9 @@ import type { SubmitterContext } from './submitter-context.ts'
 
 /** Longer than an election. After this time a task that was offered to no node may run on the submitting node. */
 const FIRST_LEASE_DEADLINE_MS = 4000
-/**
- * The first lease may count from an older clock reading, and is shorter by the age of that reading. This is the largest
- * part of the TTL that may be lost.
- */
+/** The maximum age of a cached clock reading, as a fraction of the first lease's TTL. The lease is shortened by that age. */
 const READING_AGE_PART = 1 / 12
-/**
- * Usually the local log shows when the awaited lease ends. This pause is for nodes without a log, and doubles at each
- * try.
- */
+/** Exponential back-off for nodes that follow no log. Other nodes see in their log when the awaited lease ends. */
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 8000
 const TAKE_BACK_DEADLINE_MS = 2000
@@ -43,9 +37,9 @@ const TOO_LATE: SubmitterEvent = {
   detail: REASONS.run_too_late.sentence,
 }
 
-/** A retry follows a failure of the command, and is no interruption. */
+/** Whether it is too late to restart an interrupted scheduled run. Retries after a command failure are exempt. */
 function isTooLateToRepeat({ schedule, attempts, starts, retries }: TaskRecord, now: number): boolean {
-  // A crash can come between the first start and its entry in the journal.
+  // Count the first attempt as a start, because a crash may have kept the start out of the journal.
   const begun = Math.max(starts, Math.min(attempts, 1))
   return begun > (retries?.failedOn.length ?? 0) && now > (schedule?.lastChanceUnixMs ?? now)
 }
@@ -60,7 +54,7 @@ interface TaskLeaseInit {
 
 export class TaskLease {
   private readonly init: TaskLeaseInit
-  /** The number of the newest request. Answers to older ones do not count. */
+  /** The sequence number of the newest request. Answers to older requests are ignored. */
   private request = 0
   private tries = 0
   private takenBack: Promise<void> = Promise.resolve()
@@ -83,13 +77,13 @@ export class TaskLease {
     this.endPause?.()
   }
 
-  /** After this no request counts. */
+  /** Invalidates all pending requests. */
   end(): void {
     this.request++
     this.wake()
   }
 
-  /** Returns the lease of a task that has its result. Nothing waits for the return. */
+  /** Releases the lease of a finished task in the background. */
   giveBack(leaseId: LeaseId): void {
     this.init.context.returns.add(() => void this.release(leaseId))
   }
@@ -127,7 +121,7 @@ export class TaskLease {
       return await this.unavailable(holder, new CodedError('authority.no_leader').message)
     try {
       context.returns.flush()
-      // The request may be applied from this point on, so the clock reading must be older.
+      // The lease may be granted from here on, so the worker's clock must have been read before this point.
       const command =
         schedule === undefined
           ? ({ type: 'lease.grant', scopeKey, holder, ttlMs } as const)
@@ -148,7 +142,7 @@ export class TaskLease {
     }
   }
 
-  /** The clock is read again, because a bound attempt must start within the first span too. */
+  /** Reads the worker's clock again, because even a bound attempt must start within the first lease's TTL. */
   private async unavailable(holder: PeerId, detail: string): Promise<SubmitterEvent> {
     const cause = this.init.context.binder.judge(this.init.record(), holder, false)?.cause
     if (cause === undefined) return { type: 'lease-unavailable', detail }
@@ -156,7 +150,7 @@ export class TaskLease {
     return 'type' in terms ? terms : { type: 'lease-unavailable', detail, unleased: { ...terms, cause } }
   }
 
-  /** Reads the clock of the worker. One that does not answer this question cannot use a lease either. */
+  /** Reads the worker's clock. A worker that does not answer is treated as lost, since it could not use a lease either. */
   private async termsFor(holder: PeerId): Promise<LeaseTerms | SubmitterEvent> {
     const { context, ttlMs } = this.init
     const firstTtlMs = Math.min(ttlMs, LIMITS.firstLeaseTtlMsMax)

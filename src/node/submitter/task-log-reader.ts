@@ -38,8 +38,7 @@ export async function readTaskLog(
   let at = await beginning(log, moment, tail)
   if (tellsPosition) await report({ type: 'missing', bytes: 0, position: at })
   while (!signal.aborted) {
-    // Asked for before the end of the log is read: everything before that end is reported now, and everything after it
-    // settles this promise.
+    // Subscribe before reading `log.end`, so that no output appended in between is missed.
     const nextChange = task.nextChange()
     const { isSettled } = task
     const end = follow ? log.end : moment

@@ -1,12 +1,11 @@
 /**
- * The output of one submitted task, on its way from the worker to the log on this node's disk and to the reader that
- * limits its speed. It is acknowledged when both have it: output on disk survives a failure of this node, and a slow
- * reader slows the writer. Output that the disk cannot take is acknowledged as well, and the log records a gap, so that
- * neither the command nor its result waits for free space. Other readers follow the log and delay nothing.
+ * Passes a task's output from the worker to this node's log and to the attached reader. Output is acknowledged when both have it, so it
+ * survives a crash of this node and a slow reader applies backpressure. Output that the disk cannot take is acknowledged too and logged
+ * as a gap, so that neither the command nor its result waits for free space. Other readers follow the log and delay nothing.
  */
 import type { OutputLog, OutputLogs, OutputPiece } from '../../task/index.ts'
 
-/** Marks a gap in a stream, so that a reader does not take the two ends around it for one line. */
+/** Marks a gap in a stream, so that the text before and after it is not mistaken for one line. */
 export const gapText = (bytes: number): Uint8Array =>
   new TextEncoder().encode(`\n[populi: ${bytes} bytes of output are missing here]\n`)
 
@@ -14,7 +13,6 @@ export type Output = Pick<OutputPiece, 'stream' | 'chunk'>
 
 interface TaskOutputInit {
   readonly logs: OutputLogs
-  /** Names the log. */
   readonly key: string
   /** Called when the log has grown. */
   readonly grown: () => void
@@ -31,10 +29,7 @@ export class TaskOutput {
     this.init = init
   }
 
-  /**
-   * Resolves when everything taken so far is on disk or lost for good; `undefined` when nothing was taken since the
-   * node started.
-   */
+  /** Resolves when all writes so far are on disk or permanently lost; `undefined` if there was none since the node started. */
   get kept(): Promise<void> | undefined {
     return this.keptSoFar
   }
@@ -44,10 +39,7 @@ export class TaskOutput {
     return this.log
   }
 
-  /**
-   * After a restart: output up to `known` was printed, whether or not the disk still has it. @returns where the log
-   * ends
-   */
+  /** After a restart, pads the log with a gap up to `known`, the number of bytes known to have been printed. @returns the log's end offset */
   async recover(known: number): Promise<number> {
     const log = await this.open()
     if (log.end < known) await log.skip(known - log.end)
@@ -61,11 +53,11 @@ export class TaskOutput {
   take({ stream, chunk }: Output, read: Promise<void>, acknowledge: () => void): void {
     const kept = chunk.length === 0 ? Promise.resolve() : this.change((log) => log.append(stream, chunk))
     this.acknowledgedSoFar = Promise.all([this.acknowledgedSoFar, kept, read]).then(acknowledge)
-    // The log was removed, and no worker waits for an acknowledgement.
+    // A rejection means that the log was removed, so no worker is waiting for the acknowledgement.
     this.acknowledgedSoFar.catch(() => undefined)
   }
 
-  /** This many bytes before the next output are lost. */
+  /** Records a gap of `bytes` lost bytes before the next output. */
   skip(bytes: number): void {
     void this.change((log) => log.skip(bytes))
   }

@@ -1,4 +1,4 @@
-/** The reader of one task: a user who watches it, and who slows its output down by reading slowly. */
+/** The client that watches one task. A slow reader applies backpressure to the task's output. */
 import type { Logger } from '../../base/index.ts'
 import type { RunEvent } from '../control/views/task-view.ts'
 

@@ -1,4 +1,4 @@
-/** How the submitter reaches the values of secrets. The feature `secrets` keeps them, and records have only names (ADR 0086). */
+/** The submitter's interface to secret values. The `secrets` feature stores the values; task records hold only names (ADR 0086). */
 
 import { CodedError, type TaskId } from '../../base/index.ts'
 import { commandOf, type SecretValues, type TaskRecord } from '../../task/index.ts'
@@ -17,7 +17,7 @@ export interface TaskSecrets {
    * @returns whether there were any. @throws as `valuesOf`, and CodedError `store.write_failed`
    */
   keep(taskId: TaskId, request: RunRequest): Promise<boolean>
-  /** Destroys them. */
+  /** Destroys the values stored for the task. */
   release(taskId: TaskId): void
 }
 
@@ -37,7 +37,7 @@ export const NO_SECRETS: TaskSecrets = {
   release: () => undefined,
 }
 
-/** Members use the values of their array or group. */
+/** Array members and ranks use the secrets of their array or group. */
 export function secretsOfTask(
   store: TaskSecrets,
   { taskId, partOf, work }: TaskRecord,
@@ -50,7 +50,7 @@ export function secretsOfTask(
   }
 }
 
-/** Runs `submit` when the values of a new task are on disk, and destroys them if no task comes of it. */
+/** Persists a new task's secret values, then calls `submit`. Destroys the values if `submit` fails. */
 export async function withSecretsKept<Result>(
   store: TaskSecrets,
   taskId: TaskId,

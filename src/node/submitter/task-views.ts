@@ -48,7 +48,7 @@ export function taskView(record: TaskRecord): TaskView {
       record.endedUnixMs === undefined && { awaySinceUnixMs: attempt.awaySinceUnixMs }),
     reason: record.reason,
     createdUnixMs: record.createdUnixMs,
-    // The record has the time at which this node learnt of the end, which may be after a night's sleep.
+    // Prefer the last run's time: `endedUnixMs` is when this node learned of the end, possibly after sleeping all night.
     endedUnixMs: record.endedUnixMs && (record.runs.at(-1)?.atUnixMs ?? record.endedUnixMs),
     exitCode: outcome?.exitCode,
     signal: outcome?.signal,

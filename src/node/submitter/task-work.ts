@@ -9,7 +9,7 @@ import type { RunRequest } from '../control/views/task-view.ts'
 /** The input is JSON within JSON, which may double its size. */
 const CALL_BYTES_MAX = LIMITS.envelopeBytesMax / 2 - KiB
 
-/** @throws CodedError `input.invalid` without a program, and for text that would reach the worker changed. */
+/** @throws CodedError `input.invalid` if the program is missing, or if text cannot be sent to the worker unchanged. */
 export function workOf(
   request: Pick<
     RunRequest,
@@ -59,17 +59,14 @@ export function workOf(
 
 const sizes = new WeakMap<Work, number>()
 
-/**
- * The size as JSON, which is how the work travels. Work never changes, and its size is needed for every placement, so
- * it is kept.
- */
+/** The size of the work as JSON, its wire format. Cached, because work is immutable and every placement needs the size. */
 export function workBytes(work: Work): number {
   const known = sizes.get(work) ?? Buffer.byteLength(JSON.stringify(work))
   sizes.set(work, known)
   return known
 }
 
-/** @throws CodedError `task.too_large` for a command that Linux does not start, or that no message holds. */
+/** @throws CodedError `task.too_large` if the command exceeds Linux's argument limit or the message size limit. */
 export function checkSize(work: Work): void {
   if ('command' in work) checkArguments(work.command)
   const max = 'command' in work ? LIMITS.commandBytesMax : CALL_BYTES_MAX
@@ -103,7 +100,7 @@ function checkBytes(what: string, got: number, max: number): void {
 export const workspaceIdOf = (folder: string): string =>
   createHash('sha256').update(folder).digest('hex').slice(0, 16)
 
-/** How the envelope names the folder. The worker learns no more of its path than the last name. */
+/** Describes the folder for the task envelope. Only the last component of its path is revealed to the worker. */
 function describeUpload(
   { path, inside, setup, checkpoint }: NonNullable<RunRequest['folder']>,
   bytes: number | undefined,

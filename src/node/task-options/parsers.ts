@@ -23,7 +23,7 @@ export const VERSION = wordKind('a version number such as 550.54', (text) =>
   /^\d{1,5}(\.\d{1,5}){0,3}$/.test(text) ? text : new Refused(),
 )
 
-/** Registry, path, tag and digest, as both engines read them. */
+/** An image reference (registry, path, tag and digest) as podman and Docker parse it. */
 const REFERENCE =
   /^(([\w.-]+[.:][\w.-]+|\[[\w:]+\](:\d+)?)\/)?[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*(:\w[\w.-]*)?(@\w+:[0-9a-f]+)?$/
 
@@ -53,7 +53,7 @@ export function parsePathNames(text: string, before: readonly string[] = []): re
   return valueFrom(pathNamesKind, '--path', [...new Set([...before, ...(names.length === 0 ? [''] : names)])])
 }
 
-/** @throws CodedError `input.invalid`, which does not repeat the text, because it could be a value. */
+/** @throws CodedError `input.invalid`, which does not echo the text, because the text could be a secret value. */
 export function parseSecretName(field: string, text: string): string {
   if (secretName.safeParse(text).success) return text
   const accepts = 'the name of a variable, such as HF_TOKEN'
@@ -97,7 +97,7 @@ export function parseArray(text: string): ArrayIndices {
 
 export type Dependencies = readonly { readonly typed: string; readonly anyEnd: boolean }[]
 
-/** Slurm's `afterok:1:2` and `afterany:1:2` in our form. */
+/** Translates Slurm's `afterok:1:2` and `afterany:1:2` to the syntax of `--after`. */
 function fromSlurm(part: string): readonly string[] {
   const [kind, ...ids] = part.toLowerCase().split(':')
   if (ids.length === 0 || (kind !== 'afterok' && kind !== 'afterany')) return [part]
@@ -108,7 +108,7 @@ const DEPENDENCIES = wordKind(
   'a task from `populi tasks`, such as 4711, 4711:any, download or last',
   (text) => {
     const parts = text.split(/[ ,]+/).flatMap(fromSlurm)
-    // `4711:ok` is more likely a wrong condition than a name.
+    // Reject `4711:ok`, which is more likely a mistyped condition than a task name.
     if (parts.some((part) => /^(:|$)|^\d+:(?!any$)/i.test(part))) return new Refused()
     return parts.map((part) => ({ typed: part.replace(/:any$/i, ''), anyEnd: /:any$/i.test(part) }))
   },

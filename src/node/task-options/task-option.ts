@@ -12,11 +12,11 @@ export interface TaskOption {
   /** Such as `--gpus <n>`. */
   readonly flag: string
   readonly help: string
-  /** The path of its value in a request. A new option uses `demand.resources.extra.NAME`, which needs no change of a schema. */
+  /** The path of the option's value in a request. New options use `demand.resources.extra.NAME`, which needs no schema change. */
   readonly field: string
   /** Default: `DEFAULT_ENTRIES`. */
   readonly entries?: readonly TaskEntry[]
-  /** One of these three parses the value. Without any, it stays a text. */
+  /** `kind`, `choices` or `parse` parses the value. Without any of them, the value stays a string. */
   readonly kind?: ValueKind<unknown>
   readonly choices?: readonly string[]
   parse?(text: string, before: unknown): unknown
@@ -31,9 +31,9 @@ export interface TaskOption {
   readonly needs?: ProtocolFeature
   /** Limits `since` and `needs` to some values of the field. */
   isUsed?(value: unknown): boolean
-  /** How an error names that use, if the flag alone would mislead. */
+  /** How errors name the usage that `isUsed` matches, if the flag alone would mislead. */
   readonly usedAs?: string
-  /** Makes it an argument of the MCP tools. Without this, an agent gets it only from the project file. */
+  /** Exposes the option as an argument of the MCP tools. Otherwise an agent's tasks get it only from the project file. */
   readonly tool?: { readonly type: 'text' | 'texts' | 'number'; readonly help: string }
 }
 

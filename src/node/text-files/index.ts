@@ -1,3 +1,3 @@
-/** node/text-files: reads text files that people write, and TOML in them. The command line uses it too, so it loads nothing else of the node. */
+/** node/text-files: reads hand-written text and TOML files. The command line uses this module too, so it imports nothing else from the node. */
 export { decodeText, encodeText, readTextFile } from './text-file.ts'
 export { isTable, lineOfKey, parseToml } from './toml.ts'

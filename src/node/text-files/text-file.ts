@@ -22,7 +22,7 @@ export function readTextFile(path: string, bytesMax: number): string {
     const tooLarge = (got: string): CodedError =>
       new CodedError('limit.exceeded', { what: path, got, max: `${bytesMax} bytes` })
     if (size > bytesMax) throw tooLarge(`${size} bytes`)
-    // A pipe or a device tells no size.
+    // Pipes and devices report no size, so also enforce the limit while reading.
     const pieces: Buffer[] = []
     for (let bytes = 0; bytes <= bytesMax; ) {
       const piece = Buffer.allocUnsafe(PIECE_BYTES)
@@ -45,7 +45,7 @@ export function decodeText(path: string, bytes: Uint8Array): string {
   throw new CodedError('input.not_text', { path, why: flawOf(bytes, encoding !== undefined, text) })
 }
 
-/** The bytes of `text` in the encoding and with the byte-order mark of the file that begins with `like`. */
+/** Encodes `text` with the same encoding and byte-order mark as the bytes in `like`. */
 export function encodeText(text: string, like: Uint8Array): Buffer {
   const [first, second] = like
   const utf16 = (): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le')

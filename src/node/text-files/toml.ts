@@ -11,10 +11,10 @@ interface TomlFlaw {
 }
 
 const GOT_CHARS_MAX = 200
-/** Spaces that look like ordinary ones or like nothing, as web pages and word processors have them. */
+/** Invisible or look-alike spaces, as pasted from web pages and word processors. */
 const ODD_SPACE = /[^\S \t\r\n]|[\u200b-\u200d\u2060]/u
 
-/** @param refused makes the error for a text that is not TOML. */
+/** @param refused builds the error to throw for invalid TOML. */
 export function parseToml(text: string, refused: (flaw: TomlFlaw) => CodedError): TomlTable {
   const flaw = (line: number, why: string, expected?: string): CodedError => {
     const got = (text.split(/\r\n?|\n/)[line - 1] ?? '').trim().slice(0, GOT_CHARS_MAX).toWellFormed()
@@ -25,7 +25,7 @@ export function parseToml(text: string, refused: (flaw: TomlFlaw) => CodedError)
     table = parse(text, { maxDepth: LIMITS.tomlDepthMax })
   } catch (cause) {
     if (!(cause instanceof TomlError)) throw cause
-    // Only the first line of the parser's message. The others draw the place in the file, which `got` already shows.
+    // Keep only the first line of the parser's message. The rest is a source excerpt, which `got` already provides.
     throw flaw(cause.line, cause.message.split('\n', 1).join())
   }
   if (!isTooDeep(table)) return table
@@ -48,7 +48,7 @@ function isTooDeep(table: TomlTable): boolean {
   return level.length > 0
 }
 
-/** Causes that cannot be seen in an editor, or that come from copying. */
+/** Diagnoses syntax errors that are invisible in an editor or caused by copy and paste. */
 function causeIn(text: string, line: number, why: string): string | undefined {
   const written = text.split('\n')[line - 1] ?? ''
   const table = /^\s*\[+([\w.-]+)\]/.exec(written)?.[1]
@@ -69,8 +69,8 @@ function causeIn(text: string, line: number, why: string): string | undefined {
 const MARK = 'marked-by-populi-'
 
 /**
- * The line on which a key is written, or else its nearest table. The parser does not tell it, so this renames one occurrence of the word after the
- * other, until the parser finds the new name in the right table. So comments, long texts and other tables cannot mislead it.
+ * The line number of a key, or else of its nearest table. The parser reports no positions, so each occurrence of the word is renamed in
+ * turn until the parser finds the new name in the right table. Matches in comments, strings and other tables are thus ignored.
  */
 export function lineOfKey(text: string, keys: readonly string[]): number | undefined {
   const [tables, key] = [keys.slice(0, -1), keys.at(-1)]

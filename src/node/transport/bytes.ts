@@ -1,6 +1,6 @@
 /** Reads byte streams within limits. */
 
-/** Stops after the chunk that exceeds `bytesMax`, so a longer result tells that the stream was too long. */
+/** Stops after the chunk that exceeds `bytesMax`. A result longer than `bytesMax` means that the stream was too long. */
 export async function readUpTo(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   bytesMax: number,

@@ -1,13 +1,12 @@
 /**
- * Messages of one protocol to peers that this node is not always connected to. They are kept while the peer is being
- * dialled, sent in order when it is connected, and dropped when that takes too long. Their senders repeat what matters,
- * as they do after every lost connection.
+ * Buffers messages of one protocol for peers that are dialled on demand. The messages are sent in order once the peer is connected, and
+ * dropped on timeout. Senders resend important messages, as they do after any lost connection.
  */
 import { LIMITS, type PeerId } from '../../base/index.ts'
 import type { Protocol } from '../../net/index.ts'
 import type { Scheduler, SendResult, StopTimer, Transport } from './ports.ts'
 
-/** A dial and its handshakes take a few round trips. A peer that has not answered after this time is away. */
+/** A dial and its handshakes take a few round trips. A peer that takes longer than this counts as unreachable. */
 export const DEMAND_TIMEOUT_MS = 2000
 
 interface Waiting {

@@ -1,6 +1,6 @@
 import type { Scheduler, StopTimer } from './ports.ts'
 
-/** Timers that end together. One that is left would keep the process of an embedding program alive after its node has stopped. */
+/** A scheduler that can cancel all its timers at once. A leftover timer would keep an embedding process alive after its node has stopped. */
 export class EndingScheduler implements Scheduler {
   private readonly scheduler: Scheduler
   private readonly running = new Set<StopTimer>()

@@ -3,10 +3,7 @@ import type { Guard } from '../roles/rights.ts'
 import { ROLE_TABLE } from '../roles/role-table.ts'
 import type { Transport } from './ports.ts'
 
-/**
- * The same transport, without the messages that their senders may not send because of their roles. These have no answer, so the refusal is only
- * in the log.
- */
+/** Wraps a transport to drop messages that the sender's role does not allow. These messages have no reply, so refusals are only logged. */
 export function guardedTransport(transport: Transport, rights: Guard, logger: Logger): Transport {
   const isRefused = (peer: PeerId, refusal: CodedError | undefined): boolean => {
     if (refusal !== undefined) logger.debug({ peer, err: refusal }, 'a message was refused')

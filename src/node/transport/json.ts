@@ -1,8 +1,8 @@
-/** JSON as it crosses the control socket and some requests between peers. */
+/** JSON encoding for the control socket and some peer requests. */
 import type { z } from 'zod'
 import { CodedError } from '../../base/index.ts'
 
-/** Value to text. JSON has no `undefined`; it crosses as `null`. */
+/** Serialises `undefined` as `null`, because JSON has no `undefined`. */
 export function toJson(value: unknown): string {
   return JSON.stringify(value, (_, field: unknown) => (field === undefined ? null : field))
 }

@@ -1,13 +1,12 @@
 /**
- * Keeps connections that this node needs besides those to its neighbours: to the authority's group, where a vote or a
- * heartbeat must not wait for a dial, and to nodes that execute its tasks or gave it some, because a closed connection
- * tells something there.
+ * Keeps connections open beyond those to neighbours: to the authority's Raft group, where votes and heartbeats must not wait for a dial,
+ * and to this node's current workers and submitters, where a closed connection is the first sign of a failure.
  */
 import type { PeerId } from '../../base/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
 import type { Scheduler, StopTimer, Transport } from './ports.ts'
 
-/** How soon a change of the group or of a task is noticed. A message that is sent earlier makes its own connection. */
+/** How soon a change of the Raft group or of a task is noticed. A message sent before then dials on demand. */
 const POLL_MS = 1000
 /** This spans several polls, so that one missed poll closes no connection. */
 const WANTED_MS = 5 * POLL_MS
@@ -44,8 +43,8 @@ export class LinkWishes {
 }
 
 /**
- * The leader needs every member of the group. Voters need each other, because each may be the next leader. A learner
- * needs only the leader, and a new leader dials the learners itself.
+ * The Raft peers to stay connected to. The leader needs all. Voters need each other, because each may be the next leader. A learner needs
+ * only the leader, and a new leader dials the learners itself.
  */
 export function groupOf(
   status: Pick<RaftStatus, 'role' | 'leader' | 'self' | 'configuration'>,

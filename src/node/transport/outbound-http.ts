@@ -3,10 +3,10 @@ import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { isLoopback } from '../../base/values/index.ts'
 
-/** Reading them takes tens of milliseconds. */
+/** CA certificates, cached because loading them takes tens of milliseconds. */
 let authorities: string[] | undefined
 
-/** `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` count, in either case. A server on loopback is never asked through a proxy. */
+/** Honours `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, in upper or lower case. Loopback servers bypass the proxy. */
 export function requestOutside(
   url: URL,
   options: RequestOptions,

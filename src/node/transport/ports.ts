@@ -1,7 +1,4 @@
-/**
- * The drivers reach the world through these interfaces, so that a simulation can run the same drivers over a virtual network and clock.
- * `MeshNetwork` in `net/` implements `Transport` as it is.
- */
+/** The drivers' interfaces to the network and timers, which a simulation replaces with virtual ones. `MeshNetwork` in `net/` implements `Transport` directly. */
 import type { Duplex } from 'node:stream'
 import type { PeerId } from '../../base/index.ts'
 import type { LinkFacts, PeerEvent, Protocol, SendResult } from '../../net/index.ts'
@@ -11,7 +8,7 @@ export type { PeerEvent, SendResult }
 export interface Transport {
   readonly self: PeerId
   isConnected(peer: PeerId): boolean
-  /** Connected, or connected to as soon as something is sent. False for a neighbour that cannot be reached now. */
+  /** Whether the peer is connected or can be dialled on demand. False for a neighbour that is currently unreachable. */
   canReach(peer: PeerId): boolean
   connectedPeers(): readonly PeerId[]
   /** Messages arrive in order per peer and protocol. A message is lost only together with the connection. */
@@ -23,10 +20,7 @@ export interface Transport {
    * peers.
    */
   setNeighbours(peers: readonly PeerId[]): void
-  /**
-   * Keeps or makes a connection for the next `forMs`. @returns false when too many are wanted, or the peer is not
-   * known.
-   */
+  /** Opens or keeps a connection for the next `forMs`. @returns false if too many connections are requested or the peer is unknown. */
   want(peer: PeerId, forMs: number): boolean
   /** Ends the connection to a silent peer. A neighbour is dialled again. */
   hangUp(peer: PeerId): void
@@ -48,14 +42,9 @@ export interface ByteStreams {
 
 export type StopTimer = () => void
 
-/**
- * Timers. A callback never runs before the call that made it has returned. With a delay of 0 it runs after everything
- * that has already arrived was handled.
- */
+/** Timers. A callback never runs synchronously. With a delay of 0, it runs after all input that has already arrived is handled. */
 export interface Scheduler {
-  /**
-   * Milliseconds during which this process could have run. The clock of leases is another one, which also counts sleep.
-   */
+  /** Monotonic milliseconds, excluding system sleep. Leases use a different clock, which includes sleep. */
   now(): number
   every(periodMs: number, callback: () => void): StopTimer
   after(delayMs: number, callback: () => void): StopTimer

@@ -1,9 +1,9 @@
 /**
- * Task messages to a peer, in order. Messages that do not fit into the network's queue wait here and are tried again.
- * They are dropped when the connection closes, because both ends repeat everything that matters when they meet again.
- * Messages to this node itself are delivered directly, so that a local task takes the same way as a remote one.
+ * Sends task messages to peers, in order. Messages that do not fit into the network's queue are buffered and retried. They are dropped
+ * when the connection closes, because both ends resend important messages after a reconnect. Messages to this node itself are delivered
+ * directly, so that local and remote tasks share one code path.
  *
- * The senders limit how much can wait here: one window of output per attempt, and a few control messages.
+ * The senders bound the buffer: one window of output per attempt, and a few control messages.
  */
 
 import type { CodedError, Logger, PeerId, Reason } from '../../base/index.ts'
@@ -14,10 +14,7 @@ import { DEMAND_TIMEOUT_MS, DemandQueue } from './demand-queue.ts'
 import type { Scheduler, Transport } from './ports.ts'
 
 const RETRY_MS = 20
-/**
- * How long a message that is not urgent may wait for the next one. The worker remembers its attempt for that much
- * longer.
- */
+/** How long a non-urgent message may wait to be batched with the next one. The worker keeps its attempt that much longer. */
 const HOLD_MS = 10
 
 type TaskMessageHandler = (from: PeerId, message: TaskMessage) => void
@@ -54,8 +51,8 @@ export class TaskLink {
   }
 
   /**
-   * Both the worker and the submitter have loaded their journals. Before that, a question about a task would have been
-   * answered with "unknown task", so earlier messages waited here and held up their senders.
+   * Starts delivery, once the worker and the submitter have loaded their journals. Until then incoming messages are held, with
+   * backpressure, because they would be answered with "unknown task".
    */
   open(): void {
     this.isOpen = true
@@ -76,7 +73,7 @@ export class TaskLink {
   /** @param unsent called when the peer could not be connected to. */
   send(to: PeerId, message: TaskMessage, unsent?: () => void): void {
     if (to === this.transport.self) {
-      // Delivered after the sender's own call has returned, like a message from outside, so that its state has settled.
+      // Deliver asynchronously, like a network message, so that the sender finishes updating its state first.
       queueMicrotask(() => void this.handOver(to, message))
       return
     }
@@ -124,7 +121,7 @@ export class TaskLink {
     for (const handler of this.handlers) handler(from, message)
   }
 
-  /** Only an offer has an answer. */
+  /** A refused offer gets a negative acknowledgement. Other messages have no reply and are dropped. */
   private refuse(from: PeerId, { type, idempotency_key, exec_lease_id }: TaskMessage, err: CodedError): void {
     this.logger.debug({ peer: from, type, err }, 'a task message was refused')
     if (type !== 'remote_task_envelope') return

@@ -41,7 +41,7 @@ import type { WorkerContext } from './worker-context.ts'
 import { amongOwnDevices, type Prestart } from './worker-context.ts'
 
 const LINE_FEED = 0x0a
-/** A shell has not found a program. */
+/** A shell's exit code for "command not found". */
 const EXIT_NOT_FOUND = 127
 
 interface AttemptExecutionInit {
@@ -64,7 +64,7 @@ interface AttemptExecutionInit {
 export class AttemptExecution {
   private readonly init: AttemptExecutionInit
   private execution: Execution | undefined
-  /** Present while the image is being fetched, or the login shell is asked. */
+  /** Set while the image is being pulled or the login shell's `PATH` is being read. */
   private fetching: AbortController | undefined
   private imageId: string | undefined
   private readonly prepared: ReturnType<Prestart>[] = []
@@ -72,7 +72,7 @@ export class AttemptExecution {
   private started: Promise<void> = Promise.resolve()
   /** Lines for the user, which precede the output of the command. */
   private notices = ''
-  /** Present while a command runs that can still get a warning. */
+  /** Set while `warnOnce` may still insert a warning into the running command's output. */
   private warnable: { readonly since: number; readonly hasSecrets: boolean } | undefined
   private warning: Promise<void> | undefined
   private piecesUnderWay = 0
@@ -89,7 +89,7 @@ export class AttemptExecution {
     return this.execution !== undefined
   }
 
-  /** Resolves when nothing of it runs, and its files are in their place. */
+  /** Resolves when the execution has ended and its result files are stored. */
   get over(): Promise<unknown> {
     return this.files?.over ?? this.execution?.ended ?? Promise.resolve()
   }
@@ -97,7 +97,7 @@ export class AttemptExecution {
   /** Starts the execution, unless its leases are nearly over. */
   begin(record: OfferRecord): void {
     const { context, leases } = this.init
-    // The offer may have travelled for so long that the work would have to stop as soon as it began.
+    // The offer may have been delayed so long that the work would have to stop as soon as it began.
     const now = context.clock.now()
     const lost = leases?.isOfferStale(now) === true ? 'lease-lost' : leases?.tick(now)
     if (lost !== undefined) return this.notStarted(lost, 'the offer came too late: its lease is nearly over')
@@ -111,7 +111,7 @@ export class AttemptExecution {
     )
   }
 
-  /** The lease is renewed meanwhile, and nothing of the task runs. */
+  /** Pulls the image, if any. During the pull the lease is renewed, but no task code runs. */
   private fetchImage(record: OfferRecord): void {
     const image = record.resources?.image
     if (image === undefined) return this.refreshPath(record)
@@ -136,7 +136,7 @@ export class AttemptExecution {
     )
   }
 
-  /** Guests have a `PATH` of their own, and must not make the owner's profile run. */
+  /** Guests have their own `PATH`, and must not trigger the owner's login profile. */
   private refreshPath(record: OfferRecord): void {
     const { loginPath, isGuest } = this.init.context
     const command = record.work && commandOf(record.work)
@@ -161,7 +161,7 @@ export class AttemptExecution {
     )
   }
 
-  /** A member of a group waits for the others. */
+  /** Launches at once, except for a rank of a group, which waits for the other ranks. */
   private launchInTurn(record: OfferRecord): void {
     if (this.seat === undefined) return this.launch(record)
     this.seat.hold(() => {
@@ -188,7 +188,7 @@ export class AttemptExecution {
     })
   }
 
-  /** Keeps what the command had made when this node stopped. */
+  /** Saves the files that the command had produced before this node stopped. */
   async recoverFiles(): Promise<Outcome['files']> {
     return await this.files?.recover()
   }
@@ -207,14 +207,14 @@ export class AttemptExecution {
       this.notStarted('cancelled', 'it was ended before its start')
   }
 
-  /** Does nothing while output waits for the submitter, so the caller repeats it. */
+  /** Writes one warning to the task's stderr. Does nothing while output is blocked on the submitter, so the caller must retry. */
   warnOnce(line: string, afterMs: number): void {
     const { warnable, lastErrorByte } = this
     const { context, output } = this.init
     if (warnable === undefined || this.piecesUnderWay > 0 || context.clock.now() - warnable.since < afterMs)
       return
     this.warnable = undefined
-    // The line could cut a secret in two, whose halves would not be masked.
+    // Inserting the line could split a secret in two, and the halves would not be masked.
     if (warnable.hasSecrets && lastErrorByte !== undefined) return
     const start = (lastErrorByte ?? LINE_FEED) === LINE_FEED ? '' : '\n'
     const bytes = new TextEncoder().encode(`${start}${line}\n`)
@@ -222,7 +222,7 @@ export class AttemptExecution {
     this.started = this.warning
   }
 
-  /** A member stops watching the others, because one that has saved sooner must not end it. */
+  /** An interrupted rank stops watching the other ranks, so that one that exits sooner does not end it while it saves. */
   interrupt(): void {
     if (this.execution?.interrupt === undefined) return this.end('cancelled')
     this.files?.stop('cancelled')
@@ -254,7 +254,7 @@ export class AttemptExecution {
     const { context, leases, input } = this.init
     const { imageId } = this
     const owner = around ?? record
-    // The setup of a folder runs again for another image.
+    // The image id is passed so that the folder's setup runs again when the image changes.
     const env = imageId === undefined ? asked.env : { ...asked.env, POPULI_IMAGE_ID: imageId }
     const inFolder = context.files().inFolder(record, around, { ...asked, env })
     const command = withPaths(
@@ -290,7 +290,7 @@ export class AttemptExecution {
     }
   }
 
-  /** A container numbers its GPUs anew, so there NVIDIA's always go by uuid. */
+  /** A container renumbers its GPUs, so NVIDIA GPUs in a container are always selected by UUID. */
   private devicesOf(record: OfferRecord, env: Command['env']): Readonly<Record<string, string>> {
     const { devices, config } = this.init.context
     return record.resources?.image === undefined
@@ -316,7 +316,7 @@ export class AttemptExecution {
     )
     const ended = notices === '' ? execution.ended : this.started.then(() => execution.ended)
     const command = work && commandOf(work)
-    // A line would destroy the screen of a program in a terminal.
+    // No warnings in a terminal, where an inserted line would corrupt the program's screen.
     if (command !== undefined && command.terminal === undefined)
       this.warnable = { since: this.init.context.clock.now(), hasSecrets: secretsIn(work).length > 0 }
     void ended.then((end) => {
@@ -344,7 +344,7 @@ export class AttemptExecution {
     if (stream === 'stderr') this.lastErrorByte = chunk.at(-1) ?? this.lastErrorByte
     this.piecesUnderWay += 1
     try {
-      // The submitter must hear that the task runs before it receives output of it.
+      // The submitter must receive the start notification before any output.
       await this.started
       await this.init.output.take(stream, chunk)
     } finally {
@@ -378,7 +378,7 @@ export class AttemptExecution {
   }
 }
 
-/** The command in the folder and environment of the task around it, unless it says otherwise. */
+/** Applies the enclosing task's working directory and environment as the command's defaults. */
 function within(around: OfferRecord | undefined, command: Command): Command {
   const other = around?.work && commandOf(around.work)
   if (other === undefined) return command
@@ -387,7 +387,7 @@ function within(around: OfferRecord | undefined, command: Command): Command {
 }
 
 /**
- * The command with this machine's paths in place of the names that its task has asked for. Every other `@` stays as it is.
+ * Replaces each `@NAME` that the task requested with this machine's path. Any other `@` is left unchanged.
  * @throws CodedError `path.missing` when a name was removed after the task was placed.
  */
 export function withPaths(

@@ -1,6 +1,6 @@
 /**
- * The folder of an attempt. It is copied here before the command starts, while the lease is held and
- * renewed. After the proven end, what the command has made or changed is kept for the submitter.
+ * The folder of an attempt. It is copied here before the command starts, while the lease is held and renewed. Once the command has
+ * provably terminated, the files that it created or changed are stored for the submitter.
  */
 import { type CodedError, toCodedError } from '../../base/index.ts'
 import {
@@ -12,7 +12,7 @@ import {
 } from '../../task/index.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-/** Stops that end the task. After any other it may run elsewhere, so its end does not wait for a full disk. */
+/** Stop causes that end the task for good. After any other cause it may run elsewhere, so the attempt does not wait for disk space. */
 const GIVES_RESULTS: ReadonlySet<StopCause | 'stopped'> = new Set([
   'cancelled',
   'timeout',
@@ -63,7 +63,7 @@ export class AttemptFiles {
     return this.settled.promise
   }
 
-  /** @param failed is not called with an error of the attempt's own end, which has its cause already. */
+  /** @param failed also receives the abort error when the attempt is stopped during the copy. */
   bring(ready: () => void, failed: (error: CodedError, isAboutTheTask: boolean) => void): void {
     const { context, record, report } = this.init
     const { signal } = this.leaving
@@ -81,7 +81,7 @@ export class AttemptFiles {
       })
   }
 
-  /** Nothing was started. */
+  /** Releases the folder of an attempt whose command never started. */
   leave(): void {
     const { context, record } = this.init
     this.settled.resolve()
@@ -97,7 +97,7 @@ export class AttemptFiles {
     if (!GIVES_RESULTS.has(cause)) this.unwanted.abort()
   }
 
-  /** Adds the files to the outcome. A folder that may still be written to stays as it is. */
+  /** Adds the result files to the outcome. Skipped if processes may still be writing to the folder. */
   collect(outcome: Outcome, ended: (outcome: Outcome) => void): void {
     // A command that ended by itself just before a stop keeps its result.
     const isOwn = outcome.cause === 'exited' || this.stopped === undefined
@@ -118,7 +118,7 @@ export class AttemptFiles {
     } catch (thrown) {
       const error = toCodedError(thrown)
       context.logger.error({ err: error }, 'the files of a task could not be kept')
-      // A task that is completed without its results would never run again.
+      // Fail the attempt: if the task completed without its results, it would never be rerun.
       return { ...outcome, cause: 'files-missing', error: error.message, errorCode: error.code }
     }
   }
@@ -128,7 +128,7 @@ export class AttemptFiles {
     return files === undefined ? outcome : { ...outcome, files }
   }
 
-  /** Keeps what an interrupted command has made, so that its user can fetch it. The next command in this folder can have the copy. */
+  /** Stores the files of an interrupted command for the user to download, and frees the folder's copy for the next command. */
   async recover(exitCode?: number): Promise<Outcome['files']> {
     const { context, record } = this.init
     try {

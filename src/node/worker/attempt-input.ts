@@ -14,10 +14,10 @@ export class AttemptInput implements InputSource {
   /** Where the next piece begins. */
   private takenBytes = 0
   private isEnded = false
-  /** All bytes that the command has read. */
+  /** The total number of bytes that the command has read. */
   readBytes = 0
 
-  /** @param tell reports the number of bytes that were read to the submitter. */
+  /** @param tell reports to the submitter how many bytes the command has read. */
   constructor(tell: (bytes: number) => void) {
     this.tell = tell
   }
@@ -39,7 +39,7 @@ export class AttemptInput implements InputSource {
     this.tell(bytes)
   }
 
-  /** The submitter sends input when it has heard that the command has started. */
+  /** The submitter sends input only after it has learned that the command has started. */
   take({ offset, chunk, end }: Piece): void {
     const known = this.takenBytes - offset
     const isTooMuch = offset + chunk.length - this.readBytes > LIMITS.inputWindowBytesMax
@@ -52,7 +52,7 @@ export class AttemptInput implements InputSource {
     this.command.give(undefined)
   }
 
-  /** The submitter is back, and may have missed the last report. */
+  /** Resends the read count after a reconnect, because the submitter may have missed it. */
   repeat(): void {
     if (this.readBytes > 0) this.tell(this.readBytes)
   }

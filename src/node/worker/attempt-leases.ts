@@ -1,15 +1,15 @@
 /**
- * The leases that one attempt executes under: the authority's lease, and for an attached task a second one from its
- * submitter. Both start with the offer and count from the same reading of this node's clock (ADR 0017). Each then has
- * its own span, which `HeldLease` counts from the moment when the renewal request was sent, and each is renewed after a
- * third of it. The execution must be terminated before the earlier one ends.
+ * The leases under which one attempt executes: the authority's lease, and for an attached task a second one from its submitter. Both
+ * start with the offer and are measured from the same reading of this node's clock (ADR 0017). After that, `HeldLease` measures each TTL
+ * from when the renewal request was sent, and renews after a third of the TTL. The execution must have terminated before the earlier
+ * lease ends.
  *
- * A bound attempt does not depend on the authority's lease, and may have none. It renews the lease as long as that exists,
- * so that admins see it and can revoke it.
+ * A bound attempt does not depend on the authority's lease, and may have none. It renews the lease as long as it exists, so that admins
+ * can see and revoke it.
  *
- * A request to the submitter is numbered with the time at which it was sent, by this node's own clock, rounded down.
- * The answer repeats the number and so tells from when the new span counts. A number that was never used lies in the
- * past and changes nothing, or lies in the future and is dropped.
+ * The sequence number of a renewal request to the submitter is its send time on this node's clock, rounded down. The answer echoes the
+ * number, which gives the start of the new TTL. A number that was never sent is either in the past and harmless, or in the future and
+ * dropped.
  */
 import { HeldLease, planLease, RETRY_PART, type StopBudget } from '../../authority/index.ts'
 import {
@@ -39,10 +39,10 @@ interface AttemptLeasesInit {
   readonly now: () => BootMs
   /** Renews the lease at the authority. @returns when the request was sent, and the new TTL. @throws CodedError */
   readonly renew: (deadlineMs: number) => Promise<Renewed>
-  /** Whether the admin orders that this node knows allow it to go on. */
+  /** Whether the known admin orders allow this node to renew leases. */
   readonly mayRenew: () => boolean
   readonly askSubmitter: (sequence: number) => void
-  /** The authority does not renew the lease of a detached attempt that is not bound. Called with each further try. */
+  /** Called on each renewal retry while the authority has not renewed the lease of a detached, unbound attempt. */
   readonly unrenewed: () => void
   /** Called when the execution may run until a later deadline. */
   readonly extended: (deadline: ExecutionDeadline) => void
@@ -51,7 +51,7 @@ interface AttemptLeasesInit {
 const NEVER = bootMs(Number.MAX_SAFE_INTEGER)
 /** A task that still runs after this time gets its full lease. A shorter task costs the authority no renewal. */
 const FULL_LEASE_AFTER_MS = 250
-/** How long one try to renew an overdue lease looks for a leader. The majority may be away all night. */
+/** The timeout of each try to renew an overdue lease. Short, because the quorum may be offline all night. */
 const OVERDUE_TRY_MS = 2000
 
 export class AttemptLeases {
@@ -62,9 +62,9 @@ export class AttemptLeases {
   private wasRenewed = false
   private isOver = false
   private isBound: boolean
-  /** An offer that is taken up after this time has travelled for too long. */
+  /** An offer that is processed after this time is stale. */
   private staleAt = NEVER
-  /** The span of a bound attempt has ended without a renewal. A new leader gives every lease a full span, so it may still exist. */
+  /** Set when a bound attempt's lease has expired locally. It may still exist at the authority, because a new leader restarts all TTLs. */
   private overdue: { readonly ttlMs: number; readonly tryAt: BootMs } | undefined
 
   constructor(init: AttemptLeasesInit) {
@@ -82,7 +82,7 @@ export class AttemptLeases {
     if (attachedTtlMs !== undefined) this.submitter = this.held(clockMs, attachedTtlMs)
   }
 
-  /** A worker forgets finished attempts after a while, so only the age of an offer shows that it is a late repetition. */
+  /** A worker forgets finished attempts after a while, so only an offer's age reveals a late duplicate. */
   isOfferStale(now: BootMs): boolean {
     return now >= this.staleAt
   }
@@ -132,7 +132,7 @@ export class AttemptLeases {
     return bootMs(Math.min(authorityAt, this.submitter?.dueAt ?? NEVER))
   }
 
-  /** Renews the leases that are due. @returns the lease that cannot be kept, once; after that nothing is renewed. */
+  /** Renews the leases that are due. @returns which lease was lost, if any. A loss is reported once and stops all renewals. */
   tick(now: BootMs): 'lease-lost' | 'submitter-lost' | undefined {
     if (this.isOver) return undefined
     const { authority } = this
@@ -152,17 +152,14 @@ export class AttemptLeases {
     return undefined
   }
 
-  /** The authority took its lease back. The work stops now, and the guardian is told at once. */
+  /** Handles a revocation by the authority: the work must stop, and the guardian gets the new deadline at once. */
   revoked(): void {
     if (this.authority === undefined) return
     this.authority.revoked(this.init.now())
     this.tellDeadline()
   }
 
-  /**
-   * Nothing executes any more. The authority's lease is renewed until it is given back; the submitter's is no longer
-   * needed.
-   */
+  /** Called when the execution has ended. The authority's lease is renewed until it is released; the submitter's is dropped. */
   keep(): void {
     this.submitter = undefined
     this.overdue = undefined
@@ -173,7 +170,7 @@ export class AttemptLeases {
     this.isOver = true
   }
 
-  /** Whether the lease was renewed, or may have been. If so, only this node can give it back. */
+  /** Whether the lease was renewed, or may have been. If so, only this node can release it. */
   get isRenewed(): boolean {
     return this.wasRenewed
   }
@@ -204,7 +201,7 @@ export class AttemptLeases {
     this.wasRenewed = true
     try {
       const { sentAt, ttlMs } = await this.init.renew(authority.ttlMs / 3)
-      // An order that arrived during the renewal counts from its arrival.
+      // Discard the renewal if an admin order that forbids it arrived in the meantime.
       if (!this.init.mayRenew()) return
       authority.renewed(sentAt, ttlMs)
       this.tellDeadline()

@@ -1,8 +1,8 @@
 import type { OutputPiece } from '../../task/index.ts'
 
 /**
- * The output of one attempt on its way to the submitter. At most one window (`send-window.ts`) is sent without an
- * acknowledgement. Attached and detached attempts keep the unsent rest in different places.
+ * Sends an attempt's output to the submitter, with at most one unacknowledged window (`send-window.ts`). Attached and detached attempts
+ * buffer the rest differently.
  */
 export interface AttemptOutput {
   /** All bytes that the command has printed, including dropped ones. The submitter sees a gap in the offsets. */
@@ -13,7 +13,7 @@ export interface AttemptOutput {
   acknowledge(bytes: number): void
   /** The submitter has reconnected: sends again what it may have missed. Callers of `whenSent` must call it again. */
   repeat(): void
-  /** Calls `done` once everything that is kept has been sent, or at once if it has. Only the last `done` is called. */
+  /** Calls `done` as soon as all buffered output has been sent. A later call replaces the callback. */
   whenSent(done: () => void): void
   /** The execution is being stopped: the command no longer waits for the submitter. */
   close(): void

@@ -3,22 +3,19 @@ import { commandOf } from '../../task/index.ts'
 import { executionIdOf } from './execution-spec.ts'
 import type { WorkerAttempt } from './worker-attempt.ts'
 
-/**
- * The unfinished attempts at this worker, indexed by every key that they are looked up by, so that no message searches
- * all of them.
- */
+/** The unfinished attempts on this worker, indexed so that no message needs a linear search. */
 export class AttemptTable {
   private readonly byKey = new Map<string, WorkerAttempt>()
   private readonly byLease = new Map<LeaseId, WorkerAttempt>()
   private readonly bySubmitter = new Map<PeerId, Set<WorkerAttempt>>()
   /** Attempts that have not ended. */
   readonly live = new Set<WorkerAttempt>()
-  /** Attempts that may have something due. `tick` removes those that no longer have. */
+  /** Attempts that may have a pending deadline. `tick` removes those that have none. */
   readonly timed = new Set<WorkerAttempt>()
-  /** Attempts whose results wait to be acknowledged, in the order of their ends. */
+  /** Attempts whose results await acknowledgement, ordered by end time. */
   readonly ended = new Set<WorkerAttempt>()
 
-  /** An execution of the asker, or for an admin also a shared one of another machine. */
+  /** Finds a live execution that `asker` submitted. An admin also finds the shared executions of other submitters. */
   running(execution: string, asker: PeerId, isAdmin = false): WorkerAttempt | undefined {
     return [...this.live].find(
       ({ task: { submitter, record } }) =>
@@ -27,7 +24,7 @@ export class AttemptTable {
     )
   }
 
-  /** Commands that run inside this one. */
+  /** The live attempts that run inside the given attempt (`populi exec`). */
   inside({ task: { record } }: WorkerAttempt): readonly WorkerAttempt[] {
     const around = executionIdOf(record)
     return [...this.live].filter(

@@ -13,7 +13,7 @@ type OrderedEnd = 'drain-deadline' | 'quarantined'
 export class AttemptWatch {
   private readonly clock: Clock
   private readonly adminState: () => AdminState
-  /** `tick` finds nothing before this time, unless an order arrives. */
+  /** `tick` has nothing to do before this time, unless an admin order arrives. */
   readonly dueAt: BootMs
 
   constructor(clock: Clock, adminState: () => AdminState, { deadlineAt = NEVER }: OfferRecord) {
@@ -49,7 +49,7 @@ export class AttemptWatch {
   }
 }
 
-/** A person with a terminal can begin new work at any time, so it ends at once. */
+/** A terminal lets its user start new work at any time, so quarantine ends terminal tasks at once. */
 const isOpenTo = ({ work }: OfferRecord): boolean => work !== undefined && hasTerminal(work)
 
 const mayRenew = ({ isQuarantined, isRetired }: AdminState): boolean => !isQuarantined && !isRetired

@@ -73,7 +73,7 @@ export function commandSpec(
   }
 }
 
-/** @param around the task inside which the command runs. @returns `undefined` when neither has an image. */
+/** @param around the enclosing task, if the command runs inside one. @returns `undefined` for a task without an image. */
 export function containerSpec(
   record: OfferRecord,
   around: OfferRecord | undefined,
@@ -166,7 +166,7 @@ function memoryFailure(
   return { outOfMemory: true, error }
 }
 
-/** Says what is still running, for a sentence that names the node, and what ends it. */
+/** Describes the surviving processes and how to kill them. The caller's sentence names the node. */
 function remainingText(remaining: readonly RemainingProcess[]): string {
   const barred = remaining.filter(({ isProtected }) => isProtected)
   const named = barred.length === 0 ? remaining : barred
@@ -177,6 +177,6 @@ function remainingText(remaining: readonly RemainingProcess[]): string {
   return `${still}, and the account of the node may not end ${named.length === 1 ? 'it' : 'them'}: type \`sudo kill ${pids}\` there`
 }
 
-/** Only the worker knows its engine, so the next command for a container is part of the text. */
+/** Container errors include their hint, because only the worker knows which container engine it uses. */
 export const errorText = ({ code, message, hint }: ErrorShape): string =>
   (code.startsWith('container.') ? `${message}; ${hint}` : message).slice(0, LIMITS.errorTextBytesMax)

@@ -2,19 +2,14 @@ import { LIMITS, type UnixMs } from '../../base/index.ts'
 import type { OfferJournal } from './offer-journal.ts'
 
 interface Finished {
-  /** When the attempt was finished. */
   readonly at: UnixMs
-  /**
-   * Something of the attempt may still execute. The submitter is not told that it is over, and the lease has to run
-   * out.
-   */
+  /** Processes of the attempt may still be running, so its end is not reported to the submitter and its lease must expire. */
   readonly mayBeLeft: boolean
 }
 
 /**
- * Keys of finished attempts, so that a late repetition of an offer starts nothing. Attempts with a result stay on disk
- * for `LIMITS.finishedOfferKeptMs`. Refused attempts leave nothing on disk; a restarted node refuses a repetition
- * because the lease is too old.
+ * Keys of finished attempts, so that a late duplicate of an offer starts nothing. Attempts with a result stay on disk for
+ * `LIMITS.finishedOfferKeptMs`. Refused attempts are not stored; a restarted node refuses their duplicates because the lease is too old.
  */
 export class FinishedOffers {
   private readonly journal: OfferJournal

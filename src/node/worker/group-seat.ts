@@ -1,6 +1,6 @@
 /**
- * One member of a group at its worker. It holds the command back until the submitter says that all members have agreed. From then on
- * it watches the other members, so that the group also ends as a whole while its submitter is away.
+ * A seat is one rank of a group on its worker. It holds the command back until the submitter reports that all ranks have agreed. It then
+ * watches the other ranks, so that the group ends as a whole even while its submitter is offline.
  */
 
 import { CodedError, LIMITS, type PeerId, present } from '../../base/index.ts'
@@ -31,9 +31,9 @@ export interface SeatContext {
 }
 
 const ABOUT_SEAT = { input: seatRequestSchema, output: seatAnswerSchema }
-/** From the submitter of the group. */
+/** Sent by the group's submitter to poll or start a rank. */
 export const LEAD_SEAT = peerRequest('group.lead', { roles: GIVES, ...ABOUT_SEAT })
-/** From the worker of another member. */
+/** Sent by the worker of another rank to check this rank's state. */
 export const WATCH_SEAT = peerRequest('group.watch', { roles: RUNS, ...ABOUT_SEAT })
 
 /** @returns `undefined` when the worker does not answer. */
@@ -61,7 +61,7 @@ export class GroupSeat {
   private readonly stop: (cause: StopCause) => void
   private readonly stopPolling: StopTimer
   private readonly takenAt: number
-  /** The other members that have not completed, with the time of their last answer. */
+  /** The other ranks that have not completed, with the time of their last answer. */
   private readonly others: Map<GroupMember, number>
   private ledAt: number
   private launch: (() => void) | undefined
@@ -81,12 +81,12 @@ export class GroupSeat {
     this.poll()
   }
 
-  /** The command has everything that it needs on this machine. */
+  /** Marks the command as ready on this machine, and defers `launch` until `start`. */
   hold(launch: () => void): void {
     this.launch = launch
   }
 
-  /** @returns whether a command was held back. It never starts. */
+  /** @returns whether a command was still held back, in which case it never starts. */
   close(): boolean {
     const wasHeld = this.launch !== undefined
     this.launch = undefined
@@ -95,7 +95,7 @@ export class GroupSeat {
     return wasHeld
   }
 
-  /** Answers the submitter. @param port is free on this machine. */
+  /** Answers the submitter's poll on whether this rank is ready. @param port a free port on this machine. */
   agree(port: number): SeatAnswer {
     const { scheduler, transport } = this.context
     this.ledAt = scheduler.now()
@@ -109,7 +109,7 @@ export class GroupSeat {
       links.push(link)
     }
     if (this.launch === undefined) return { state: 'preparing' }
-    // Two nodes of one machine are connected over loopback, which a third machine cannot use.
+    // Prefer a LAN address: two nodes on one machine connect over loopback, which a third machine cannot reach.
     this.agreedEnd = (links.find(({ path }) => path === 'lan') ?? links[0])?.local
     if (this.agreedEnd === undefined) return unfit('cannot tell which network interface leads to the others')
     return { state: 'agreed', meeting: { address: this.agreedEnd.address, port } }

@@ -1,10 +1,10 @@
-/** The members of groups at this worker, and the answers to questions about them. */
+/** Tracks the group ranks on this worker and answers requests about them. */
 
 import { LIMITS, type PeerId } from '../../base/index.ts'
 import type { Meeting, OfferRecord, SeatAnswer, StopCause } from '../../task/index.ts'
 import { GroupSeat, LEAD_SEAT, type SeatContext, WATCH_SEAT } from './group-seat.ts'
 
-/** The usual port of `torchrun`, for a simulation, which has no sockets. */
+/** The default port of `torchrun`, used in simulations, which have no sockets. */
 const USUAL_PORT = 29_500
 
 interface GroupSeatsInit extends SeatContext {
@@ -13,7 +13,7 @@ interface GroupSeatsInit extends SeatContext {
 
 export class GroupSeats {
   private readonly init: GroupSeatsInit
-  /** By task id. A member is offered only once. */
+  /** Keyed by task id, which is unique because a rank is offered only once. */
   private readonly seats = new Map<string, GroupSeat>()
   private readonly completed = new Set<string>()
 

@@ -17,7 +17,7 @@ export class MaskedOutput implements AttemptOutput {
   private readonly scheduler: Pick<Scheduler, 'after'>
   private readonly masks: Readonly<Record<Stream, SecretMask>>
   private readonly timers = new Map<Stream, StopTimer>()
-  /** Pieces are passed on one after another, so that released bytes keep their place. */
+  /** Serialises writes, so that bytes released by the timer stay in order. */
   private last: Promise<void> = Promise.resolve()
   private isLineOpen = false
 
@@ -36,7 +36,7 @@ export class MaskedOutput implements AttemptOutput {
     const mask = this.masks[stream]
     this.timers.get(stream)?.()
     await this.pass(stream, mask.take(chunk))
-    // The pause counts from here, because a command that waits for a slow reader has not paused.
+    // Start the idle timer only here, because a command that is blocked by a slow reader is not idle.
     this.timers.get(stream)?.()
     if (!mask.holdsLittle) return
     const release = (): void => void this.pass(stream, mask.release()).catch(() => undefined)
@@ -44,8 +44,8 @@ export class MaskedOutput implements AttemptOutput {
   }
 
   /**
-   * Passes on what is held, and names the masked secrets, because a pipe may have carried data that is changed now.
-   * @returns the outcome with the final size of the output, and without values in its texts.
+   * Flushes held bytes and appends a notice naming the masked secrets, because masking may have altered piped data.
+   * @returns the outcome with the final output size and with secrets masked in its texts.
    */
   async end(outcome: Outcome, lineEnd: string): Promise<Outcome> {
     for (const stop of this.timers.values()) stop()
@@ -55,7 +55,7 @@ export class MaskedOutput implements AttemptOutput {
       const notice = `${this.isLineOpen ? lineEnd : ''}populi: the output has asterisks in place of the value of ${names.join(', ')}${lineEnd}`
       if (names.length > 0) await this.pass('stderr', Buffer.from(notice))
     } catch {
-      // The result must not depend on a spool that cannot be opened.
+      // Report the result even if the spool cannot be opened.
     }
     const masked = (text: string): string => maskedText(this.patterns, text)
     const { error, unproven, left } = outcome

@@ -1,7 +1,7 @@
 /**
- * Measures what commands use. At the end of a command, the kernel tells its CPU time and the peak of its largest process. That misses
- * the sum of several processes, children that outlive their parent, and GPU memory, so running commands are sampled as well. The
- * node does this and not the guardian, whose deadlines must not wait for it.
+ * Measures the resource usage of commands. At exit, the kernel reports a command's CPU time and the peak memory of its largest process.
+ * That misses the sum over several processes, children that outlive their parent, and GPU memory, so running commands are sampled as
+ * well. Sampling runs in the node, so that it cannot delay the guardian's deadlines.
  */
 
 import { type ExecutionId, KiB } from '../../base/index.ts'
@@ -18,7 +18,7 @@ import type { Executor } from './worker-context.ts'
 
 const SAMPLE_MS = 1000
 const SAMPLE_MS_MAX = 15_000
-/** After each sample the meter rests for this many times as long as the sample took. */
+/** The pause after a sample, as a multiple of the sample's duration. */
 const REST_FACTOR = 100
 
 interface MeteredExecutorInit {
@@ -29,7 +29,7 @@ interface MeteredExecutorInit {
 
 interface Metered {
   pid: number | undefined
-  /** Its processes are no descendants of `pid`, which is the engine's client. */
+  /** A container's processes do not descend from `pid`, which is only the container engine's client. */
   readonly isContainer: boolean
   usedMib: number
   usage: CommandUsage | undefined
@@ -74,7 +74,7 @@ export class MeteredExecutor implements Executor {
     }
   }
 
-  /** At the last sample. */
+  /** The execution's memory use at the last sample. */
   usedMibOf(execution: ExecutionId): number {
     return this.running.get(execution)?.usedMib ?? 0
   }
@@ -91,7 +91,7 @@ export class MeteredExecutor implements Executor {
   private async sampleAndRest(): Promise<void> {
     const { scheduler } = this.init
     const from = scheduler.now()
-    // A failed sample, as without a free file descriptor, must not fail a task.
+    // A failed sample, for example when file descriptors run out, must not fail a task.
     await this.sample().catch(() => undefined)
     this.rest()
     const restMs = Math.min(SAMPLE_MS_MAX, Math.max(SAMPLE_MS, REST_FACTOR * (scheduler.now() - from)))

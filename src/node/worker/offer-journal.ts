@@ -4,9 +4,8 @@ import type { JournalStore } from '../../task/index.ts'
 type ValueNow = () => Uint8Array | undefined
 
 /**
- * The worker's journal. Most changes of an attempt need no write of their own. They are recorded, and written together
- * with the next change that a caller waits for, or at the worker's next tick. A short attempt is written once for all
- * of its changes.
+ * The worker's journal. Most changes of an attempt are buffered, and flushed with the next awaited write or at the worker's next tick. A
+ * short attempt thus needs only one write for all its changes.
  */
 export class OfferJournal {
   private readonly store: JournalStore
@@ -30,7 +29,7 @@ export class OfferJournal {
     this.noted.set(key, value)
   }
 
-  /** Writes everything that was recorded. @throws CodedError `store.write_failed` */
+  /** Writes all buffered changes. @throws CodedError `store.write_failed` */
   async flush(): Promise<void> {
     if (this.hasNotices) await this.store.write(this.takeNotices())
   }

@@ -1,12 +1,10 @@
 /**
- * The output of a detached attempt: a log on disk, so that the command continues while its submitter is away. The log
- * is sent with the same window and the same acknowledgements as output of an attached attempt. When the log reaches its
- * limit, its oldest output is removed; when the disk is full, new output is dropped. The submitter notices the gap,
- * because the next piece has a later offset.
+ * The output of a detached attempt: a log on disk, so that the command continues while its submitter is offline. The log is sent with the
+ * same window and acknowledgements as the output of an attached attempt. When the log reaches its limit, its oldest output is removed;
+ * when the disk is full, new output is dropped. The submitter detects the gap from the next piece's offset.
  *
- * A command that prints nothing has no log. After a restart the log is opened when the submitter is connected. The
- * acknowledged position is not stored: the submitter's first acknowledgement tells it, at the cost of sending one
- * window twice.
+ * A command that prints nothing has no log. After a restart the log is opened when the submitter is connected. The acknowledged offset is
+ * not stored: it is recovered from the submitter's first acknowledgement, at the cost of resending one window.
  */
 import { type Clock, LIMITS } from '../../base/index.ts'
 import type { OutputLog, OutputPiece } from '../../task/index.ts'
@@ -21,7 +19,7 @@ interface OutputSpoolInit {
   readonly isConnected: () => boolean
   readonly clock: Pick<Clock, 'now'>
   readonly send: SendOutput
-  /** The log cannot be read. */
+  /** Called when the log cannot be opened, read or trimmed. */
   readonly onProblem: (error: unknown) => void
 }
 
@@ -39,7 +37,7 @@ export class OutputSpool implements AttemptOutput {
   private trimmedBytes = 0
   private pumping = false
   private isAsked = false
-  /** Changes with every change of the position to send from, so that a read that began before it is discarded. */
+  /** Incremented whenever the send offset is reset, so that reads in flight are discarded. */
   private turn = 0
   private done: (() => void) | undefined
   /** The submitter acknowledges no more output of this attempt. */
@@ -67,7 +65,7 @@ export class OutputSpool implements AttemptOutput {
     if (this.unwrittenBytes > LIMITS.outputWindowBytesMin) await written
   }
 
-  /** The submitter may have received more than was sent since this node started. */
+  /** After a restart of this node, `bytes` may exceed `sentBytes`. */
   acknowledge(bytes: number): void {
     const { log } = this
     if (log === undefined) return
@@ -94,7 +92,7 @@ export class OutputSpool implements AttemptOutput {
   }
 
   close(): void {
-    // The command waits for the disk only.
+    // Nothing to unblock: the command waits only for the disk, never for the submitter.
   }
 
   giveUp(): void {
@@ -113,7 +111,7 @@ export class OutputSpool implements AttemptOutput {
     }
   }
 
-  /** Unacknowledged output is not promised to survive, so the command need not wait for each sync. */
+  /** Unacknowledged output has no durability guarantee, so the command need not wait for each sync. */
   private async write(log: OutputLog, stream: OutputPiece['stream'], chunk: Uint8Array): Promise<void> {
     await log.append(stream, chunk)
     this.unwrittenBytes -= chunk.length
@@ -135,7 +133,7 @@ export class OutputSpool implements AttemptOutput {
     this.emptyBytes = offset
   }
 
-  /** Sends as much as the window allows. One call runs at a time; a call during that time makes it run once more. */
+  /** Sends as much as the window allows. A concurrent call only makes the running loop do another pass. */
   private async pump(): Promise<void> {
     this.isAsked = true
     if (this.pumping) return

@@ -1,7 +1,7 @@
 /**
- * Runs commands through the guardian, and adds the GPUs' part of the proof that nothing is left. An execution has ended
- * when its processes are gone and the driver has released them, or when the time for that is over. This is a wrapper of
- * the executor, so that every caller who waits for the end waits for both, and the lease is renewed until then.
+ * Runs commands through the guardian, and extends its proof of termination to GPUs. An execution has ended when its processes are gone
+ * and the GPU driver has released them, or when that wait times out. Wrapping the executor makes every caller wait for both, and keeps
+ * the lease renewed until then.
  */
 
 import { type BootMs, bootMs } from '../../base/index.ts'
@@ -26,7 +26,7 @@ export class ProvenExecutor implements Executor {
   private readonly devices: DeviceRelease
   private readonly proofMs: number
 
-  /** @param proofMs the time between KILL and the end of the lease that is reserved for the proof. */
+  /** @param proofMs the time reserved between SIGKILL and lease expiry for proving termination. */
   constructor(executor: Executor, devices: DeviceRelease, proofMs: number) {
     this.executor = executor
     this.devices = devices
@@ -49,7 +49,7 @@ export class ProvenExecutor implements Executor {
     }
   }
 
-  /** Executions that were left from before a restart are over only when the devices are released, too. */
+  /** Executions left over from before a restart also count as terminated only once their GPUs are released. */
   proveLeftovers(leftovers: readonly Leftover[]): Promise<readonly Leftover[]> {
     return Promise.all(
       leftovers.map(async (leftover) => {

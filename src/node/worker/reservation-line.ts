@@ -1,9 +1,9 @@
 /**
- * The cores and memory of this machine: who holds them, and who waits for them. It decides from its arguments alone.
+ * Tracks which tasks hold this machine's cores and memory, and which wait for them. It does no I/O.
  *
- * Tasks stand in one line, by priority and then by arrival. A task that does not fit is overtaken as long as tasks that came before
- * it are in its way, so that nothing stays idle beside a task that runs for days. Once only later ones are in its way, it is *due*:
- * what becomes free is held back for it. So it waits for at most one generation of smaller tasks (ADR 0082).
+ * Tasks queue by priority and then by arrival. A task that does not fit may be overtaken while earlier tasks block it, so that nothing
+ * stays idle beside a task that runs for days. Once only later tasks block it, it is *due*: freed resources are held back for it. So it
+ * waits for at most one generation of smaller tasks (ADR 0082).
  */
 
 import { type Amount, lackOf, minus, NO_AMOUNT, type PeerId, plus } from '../../base/index.ts'
@@ -15,17 +15,17 @@ interface Request {
   readonly priority: number
 }
 
-/** A request with its number of arrival. */
+/** A queued request. `turn` is its arrival sequence number. */
 export interface Ticket extends Request {
   readonly turn: number
 }
 
 interface LinePosition {
-  /** The tickets that may take their need now. */
+  /** The tickets whose resources are available. */
   readonly ready: ReadonlySet<Ticket>
-  /** The amounts that these and the due tickets keep from later ones. */
+  /** The resources that ready and due tickets withhold from later tickets. */
   readonly heldBack: ReadonlyMap<Ticket, Amount>
-  /** The amount that is left for a task at the end of the line. */
+  /** The resources left for a task at the end of the queue. */
   readonly free: Amount
 }
 
@@ -42,7 +42,7 @@ export class ReservationLine {
     return this.waiting
   }
 
-  /** A task that stands in line already keeps its turn. */
+  /** Enqueues a request. A task that is already queued keeps its sequence number. */
   join(request: Request): Ticket {
     const { submitter, taskId, priority } = request
     const before = this.waiting.find((one) => one.taskId === taskId && one.submitter === submitter)
@@ -55,12 +55,12 @@ export class ReservationLine {
     return ticket
   }
 
-  /** Ends the wait of a ticket, or gives back what it holds. */
+  /** Removes a waiting ticket from the queue, or releases the resources that a ticket holds. */
   leave(ticket: Ticket): void {
     if (!this.holders.delete(ticket)) this.waiting = this.waiting.filter((one) => one !== ticket)
   }
 
-  /** @param available what the machine has for all reservations together. @returns what is lacking, if the ticket is not ready. */
+  /** @param available the machine's total for all reservations. @returns the lacking resource, if the ticket is not ready. */
   take(ticket: Ticket, available: Amount): 'cores' | 'memory' | undefined {
     const { ready, free } = this.position(available, ticket)
     this.leave(ticket)
@@ -69,7 +69,7 @@ export class ReservationLine {
     return undefined
   }
 
-  /** @param last the line is followed up to this ticket. */
+  /** @param last stop evaluating the queue at this ticket. */
   position(available: Amount, last?: Ticket): LinePosition {
     const ready = new Set<Ticket>()
     const heldBack = new Map<Ticket, Amount>()

@@ -1,7 +1,7 @@
 /**
- * Gives out the cores and memory of this machine (`reservation-line.ts`). Two kinds of tasks stand in line. An offer waits for a
- * moment, so that the next member of an array starts when one ends. A *claim* stands for a task that waits at its submitter,
- * however long that takes; the submitter renews it, and hears when it may offer the task.
+ * Allocates this machine's cores and memory (`reservation-line.ts`). The queue has two kinds of entries. An offer waits briefly, so that
+ * the next array member starts as soon as one ends. A *claim* holds a place for a task that waits at its submitter for any length of
+ * time; the submitter renews the claim and is notified when it may offer the task.
  */
 
 import { z } from 'zod'
@@ -25,9 +25,9 @@ import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { executionIdOf } from './execution-spec.ts'
 import { ReservationLine, type Ticket } from './reservation-line.ts'
 
-/** The longest wait for an answer to claims. A claim that is not renewed within three times as long is dropped. */
+/** The long-poll timeout of a claim request. A claim that is not renewed within three times this period is dropped. */
 export const CLAIM_POLL_MS = 2000
-/** The owner's programs free memory without telling anybody. */
+/** Memory is polled, because no event signals that other programs have freed some. */
 const MEMORY_POLL_MS = 1000
 const MEMORY_STEP_MIB = 256
 
@@ -39,7 +39,7 @@ const claimSchema = z.object({
 })
 export type Claim = z.output<typeof claimSchema>
 
-/** Replaces the claims of the submitter. The answer lists those that are ready, as soon as they differ from `ready`. */
+/** Replaces the submitter's claims. A long poll: returns the ready claims as soon as they differ from `ready`. */
 export const CLAIM = peerRequest('worker.claim', {
   roles: GIVES,
   input: z.object({
@@ -49,18 +49,18 @@ export const CLAIM = peerRequest('worker.claim', {
   output: z.array(taskNumber).max(LIMITS.claimsMax),
 })
 
-/** How a record names a submitter. */
+/** The abbreviated peer id that identifies a submitter in node records. */
 export const shortPeer = (peer: PeerId): string => peer.slice(-12)
 
 /** The measurements of this machine. */
 export interface MachineMeter {
-  /** The cores and memory that the machine gives out. */
+  /** The cores and memory that the machine offers to tasks. */
   readonly total: Amount
   /** Memory that a new program could have. */
   availableMib(): number
-  /** Memory that the execution has already taken from that. */
+  /** The memory that the execution currently uses, which `availableMib` excludes. */
   usedMibOf(execution: ExecutionId): number
-  /** The mean of the last seconds. */
+  /** Averaged over the last few seconds. */
   busyCores(): number
   isOnBattery(): boolean
 }
@@ -76,7 +76,7 @@ interface ReservationsInit {
 interface Claimant {
   readonly tickets: readonly Ticket[]
   readonly stopExpiry: StopTimer
-  /** Answers the open request if the ready claims have changed, or in any case with `isLast`. */
+  /** Answers the pending long poll if the ready claims have changed or `isLast` is set. */
   readonly answer: (ready: ReadonlySet<Ticket>, isLast: boolean) => void
 }
 
@@ -84,7 +84,7 @@ export class Reservations {
   private readonly init: ReservationsInit
   private readonly line = new ReservationLine()
   private readonly tickets = new Map<ExecutionId, Ticket>()
-  /** Ends the wait of each offer. */
+  /** For each waiting offer, the function that ends its wait. */
   private readonly offers = new Map<Ticket, () => void>()
   private readonly claimants = new Map<PeerId, Claimant>()
   private stopPoll: StopTimer | undefined
@@ -95,7 +95,7 @@ export class Reservations {
     init.rpc.handle(CLAIM, ({ claims, ready }, from) => this.claim(from, claims, ready))
   }
 
-  /** Attempts that hold cores. */
+  /** The number of attempts that hold cores. */
   get count(): number {
     let count = 0
     for (const { need } of this.line.held) if (need.cores > 0) count += 1
@@ -107,7 +107,7 @@ export class Reservations {
     return this.offers.size > 0
   }
 
-  /** Puts the offer in line. Resolves when it is ready or has waited long enough; `undefined` when `take` can decide now. */
+  /** Queues the offer. Resolves when it is ready or times out; returns `undefined` if `take` can be called at once. */
   wait(record: OfferRecord): Promise<void> | undefined {
     const ticket = this.ticketOf(record)
     if (ticket === undefined || this.line.position(this.available, ticket).ready.has(ticket)) return undefined
@@ -117,14 +117,14 @@ export class Reservations {
       this.offers.delete(ticket)
       resolve()
     }
-    // The first lease runs meanwhile.
+    // Wait for only a fraction of the first lease's TTL, which is already counting down.
     const waitMs = Math.min(LIMITS.offerWaitMsMax, (record.leaseStart?.ttlMs ?? Number.POSITIVE_INFINITY) / 8)
     const stopTimer = this.init.scheduler.after(waitMs, end)
     this.offers.set(ticket, end)
     return promise
   }
 
-  /** @returns why the attempt cannot have what its task reserves; `undefined`: it holds that until `giveBack`. */
+  /** Reserves the attempt's cores and memory until `giveBack`. @returns the reason for a refusal, or `undefined` on success. */
   take(record: OfferRecord): Reason | undefined {
     const need = reservationOf(record.resources)
     if (need === undefined) return undefined
@@ -135,7 +135,7 @@ export class Reservations {
     return lack && `${lack}_taken`
   }
 
-  /** The attempt has ended, or will not start. */
+  /** Releases the reservation of an attempt that has ended or will not start. */
   giveBack(execution: ExecutionId): void {
     const ticket = this.tickets.get(execution)
     if (ticket === undefined) return
@@ -151,7 +151,7 @@ export class Reservations {
     this.stopPoll?.()
   }
 
-  /** The fields of this node's record. @param running all attempts under way. */
+  /** The capacity fields of this node's record. @param running the number of running attempts. */
   recordFields(running: number): Partial<NodeRecord> {
     const { machine } = this.init
     if (machine === undefined) return {}
@@ -206,7 +206,7 @@ export class Reservations {
     return isAsked ? { ...total, memoryMib: this.usableMib } : total
   }
 
-  /** Memory that a task has reserved and uses must not count twice. */
+  /** Adds back reserved memory that is in use, so that it is not subtracted twice. */
   private get usableMib(): number {
     const { machine } = this.init
     if (machine === undefined) return 0
@@ -221,7 +221,7 @@ export class Reservations {
     const isOffered = ({ taskId }: Claim): boolean =>
       [...this.tickets.values()].some((one) => one.taskId === taskId && one.submitter === submitter)
     const wanted = serves(submitter) ? claims.filter((one) => !isOffered(one)) : []
-    // They join first, so that those which stay keep their turns.
+    // Enqueue the new claims before dropping the old ones, so that renewed claims keep their queue position.
     const tickets = wanted.map((one) => this.line.join({ ...one, submitter }))
     this.dropClaims(submitter)
     const { promise, resolve } = Promise.withResolvers<number[]>()
@@ -273,7 +273,7 @@ const recorded = ({ cores, memoryMib }: Amount): { cores: number; memory_mib: nu
   memory_mib: Math.round(memoryMib),
 })
 
-/** Rounds to whole steps, and keeps the last value while the measurement is near it, because each change is sent to all nodes. */
+/** Rounds to a multiple of `step` with hysteresis, because each change is sent to all nodes. */
 function steady(before: number, measured: number, step: number): number {
   const now = Math.max(0, measured)
   return Math.abs(now - before) < 0.9 * step ? before : Math.round(now / step) * step

@@ -20,19 +20,19 @@ export function patternsOf(secrets: readonly (readonly [string, string])[]): rea
 }
 
 export class SecretMask {
-  /** The secrets that have occurred. */
+  /** The names of the secrets found in the stream so far. */
   readonly found = new Set<string>()
   private readonly patterns: readonly Pattern[]
-  /** The end of the stream so far, if a value begins with it. */
+  /** The longest suffix of the stream that is a prefix of a secret. */
   private tail: Buffer = NOTHING
-  /** The last bytes of `tail`, which have not been passed on. Another value may have been masked in them. */
+  /** The part of `tail` that has not been emitted yet. It may already contain asterisks for another secret. */
   private held: Buffer = NOTHING
 
   constructor(patterns: readonly Pattern[]) {
     this.patterns = patterns
   }
 
-  /** Whether bytes are held that are at most half of any value that begins with them, such as the last letter of a prompt. */
+  /** Whether bytes are held back but match at most half of any secret, as the last letter of a prompt might. */
   get holdsLittle(): boolean {
     const { tail, held, patterns } = this
     return (
@@ -65,7 +65,7 @@ export class SecretMask {
     return masked.subarray(passed, end)
   }
 
-  /** @returns the held bytes. If the rest of a value follows, that rest is still masked. */
+  /** @returns the held bytes. If they turn out to begin a secret, the rest of that secret is still masked. */
   release(): Uint8Array {
     const { held } = this
     this.held = NOTHING
@@ -73,7 +73,7 @@ export class SecretMask {
   }
 }
 
-/** The length of the longest end of `bytes` that is an incomplete `value`. */
+/** The length of the longest suffix of `bytes` that is a proper prefix of `value`. */
 function beginningAtEnd(bytes: Buffer, value: Buffer): number | undefined {
   const first = value.subarray(0, 1)
   const from = Math.max(0, bytes.length - value.length + 1)
@@ -82,7 +82,7 @@ function beginningAtEnd(bytes: Buffer, value: Buffer): number | undefined {
   return undefined
 }
 
-/** For a text that may have been cut off in the middle of a value. */
+/** Masks the secrets in a text, including a partial secret at the end of a truncated text. */
 export function maskedText(patterns: readonly Pattern[], text: string): string {
   const mask = new SecretMask(patterns)
   const most = mask.take(Buffer.from(text))

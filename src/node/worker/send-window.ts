@@ -1,21 +1,15 @@
 import { type Clock, LIMITS } from '../../base/index.ts'
 
-/**
- * A good line fills a window in much less time than this many times the shortest acknowledgement. A reader that takes
- * the output slowly needs more, and then a larger window would only fill its memory.
- */
+/** The window size as a multiple of the bandwidth-delay product. Ample for a good link; with a slow reader, a larger window would only fill the reader's memory. */
 const ROUND_TRIPS_IN_FLIGHT = 4
-/**
- * The best of this many measurements counts. A lost packet holds back all acknowledgements for some round trips,
- * although the line is as fast as before.
- */
+/** Throughput is the maximum of this many samples, because a lost packet delays acknowledgements for a few round trips although the link is no slower. */
 const MEASUREMENTS = 8
-/** The shortest acknowledgement is that of a small piece on idle machines. Full pieces need this long to pass all processes and the disk. */
+/** A floor for the measured round trip, whose minimum comes from small pieces on idle machines. Full pieces need this long to pass all processes and the disk. */
 const ROUND_TRIP_MS_MIN = 8
 
 /**
- * How much output may be under way. An acknowledgement takes a round trip and a write to disk, so the window that is
- * enough on a LAN would leave a long line idle for most of the time.
+ * An adaptive limit on unacknowledged output. An acknowledgement takes a round trip and a disk write, so a window sized for a LAN would
+ * leave a high-latency link mostly idle.
  */
 export class SendWindow {
   private readonly clock: Pick<Clock, 'now'>
@@ -33,7 +27,7 @@ export class SendWindow {
     return this.size
   }
 
-  /** The submitter has reconnected, perhaps over another path. */
+  /** Resets the measurements after a reconnect, which may use another network path. */
   startOver(): void {
     this.shortestMs = Number.POSITIVE_INFINITY
     this.bytesPerMs = []

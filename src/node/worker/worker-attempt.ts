@@ -46,7 +46,7 @@ import { OutputWindow } from './output-window.ts'
 import { patternsOf } from './secret-mask.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-/** How long the start and the result of a command wait for other messages while this worker has work ahead. */
+/** How long start and result messages are delayed for batching while more offers are queued on this worker. */
 const BUSY_START_MS = 100
 const BUSY_RESULT_MS = 80
 
@@ -54,9 +54,9 @@ const NEVER = bootMs(Number.MAX_SAFE_INTEGER)
 
 /** The parts of the node that an attempt uses, and callbacks to its worker. */
 export interface AttemptContext extends WorkerContext {
-  /** The attempt came to its end; its result may not have reached the submitter. */
+  /** Called when the attempt has ended. Its result may not have reached the submitter yet. */
   readonly ended: (attempt: WorkerAttempt) => void
-  /** Nothing is left to be done for it. */
+  /** Called when the attempt is finished and can be removed. */
   readonly forget: (attempt: WorkerAttempt) => void
 }
 
@@ -74,7 +74,7 @@ export class WorkerAttempt {
   private readonly execution: AttemptExecution
   private chain: Promise<void> = Promise.resolve()
   private keptUntil = NEVER
-  /** The message that says that the execution has started, while it waits to be sent. */
+  /** The start message, while it waits to be sent. */
   private untold: TaskMessage | undefined
 
   /** @param hasSpool whether the node had stored output of the attempt before it restarted. */
@@ -91,7 +91,7 @@ export class WorkerAttempt {
     })
     this.watch = new AttemptWatch(context.clock, context.adminState, record)
     this.leases = (record.leaseId ?? record.serial) === undefined ? undefined : this.createLeases()
-    // An echo must not wait for the disk, and nobody reads a terminal later.
+    // Terminal output is not spooled: keystroke echo must not wait for the disk, and nobody reads the output later.
     const isKept = this.isDetached && !this.hasTerminal
     this.spool = isKept || hasSpool ? this.createSpool(hasSpool) : undefined
     const output = this.spool ?? new OutputWindow(this.sendOutput, context.clock)
@@ -126,7 +126,7 @@ export class WorkerAttempt {
     return this.chain
   }
 
-  /** @param quiet whether everything that had started before the restart is proven to be gone. */
+  /** @param quiet whether all processes started before the restart have provably terminated. */
   async recover(quiet: boolean): Promise<void> {
     await this.spool?.recover()
     // A command can have written files before its start was in the journal.
@@ -157,7 +157,6 @@ export class WorkerAttempt {
     this.input?.resize(size)
   }
 
-  /** Whether a person looks at the command and types. */
   get hasTerminal(): boolean {
     const { work } = this.task.record
     return work !== undefined && hasTerminal(work)
@@ -185,8 +184,7 @@ export class WorkerAttempt {
   }
 
   stop(cause: StopCause): Promise<void> {
-    // This includes attempts that have ended: the submitter acknowledges none of their output, so the result would wait
-    // for ever.
+    // Applies to ended attempts too: the submitter acknowledges no more output, so the result would wait behind it forever.
     if (cause === 'given-up') this.output.giveUp()
     this.output.close()
     return this.handle({ type: 'stop', cause })
@@ -229,7 +227,7 @@ export class WorkerAttempt {
     const { attachedTtlMs, runs } = this.task.record
     const { clock } = this.context
     const keptMs = Math.max(0, clock.wall() - (runs.at(-1)?.atUnixMs ?? 0))
-    // A user who waits at a terminal prefers that the task runs again.
+    // Keep an attached task's lease only briefly: its waiting user prefers a rerun to a long wait for this result.
     const worthMs = attachedTtlMs ?? LIMITS.resultLeaseKeptMs
     this.keptUntil = bootMs(clock.now() + worthMs - keptMs)
     this.leases?.keep()
@@ -282,10 +280,7 @@ export class WorkerAttempt {
     return encodeOfferRecord(this.task.record)
   }
 
-  /**
-   * The start message waits briefly: a result that follows at once also says that there was a start. Every other
-   * message is sent after it.
-   */
+  /** Delays the start message briefly, because an immediate result makes it redundant. Any other message flushes it first. */
   private saySoon(message: TaskMessage): void {
     this.untold = message
     this.context.scheduler.after(this.isOneOfMany ? BUSY_START_MS : 0, () => this.tell())
@@ -309,7 +304,7 @@ export class WorkerAttempt {
     else link.send(submitter, message)
   }
 
-  /** No core waits for the submitter while further offers do, so several reports can share a frame, and a write at the submitter. */
+  /** Whether reports may be batched into one frame and one write at the submitter. Queued offers keep the cores busy meanwhile. */
   private get isOneOfMany(): boolean {
     return (
       this.context.reservations.hasWorkAhead && this.isDetached && this.task.record.stopCause === undefined
@@ -349,10 +344,7 @@ export class WorkerAttempt {
     this.execution.begin(record)
   }
 
-  /**
-   * Returns the lease, so that the task can run elsewhere at once. After a result the submitter returns it, as long as
-   * it can.
-   */
+  /** Releases the lease, so that the task can run elsewhere at once. After an acknowledged result, the submitter releases an unrenewed lease. */
   private giveBack(leaseId: LeaseId): void {
     const isAcknowledged = this.task.record.state === 'finished'
     if (!isAcknowledged || this.leases?.isRenewed === true) void this.release(leaseId)
@@ -363,7 +355,7 @@ export class WorkerAttempt {
       await this.context.authority.execute({ type: 'lease.release', leaseId }, this.ttlMs)
     } catch (thrown) {
       const error = toCodedError(thrown)
-      // Only time is lost: the lease runs out by itself.
+      // A failure only causes a delay, because the lease expires anyway.
       if (error.code !== 'lease.unknown')
         this.logger.warn({ err: error }, 'a lease could not be released and will expire')
     }
@@ -437,7 +429,7 @@ export class WorkerAttempt {
         }),
       onStarted: (pid) => this.handle({ type: 'started', pid }),
       onEnded: (outcome) => {
-        // An interrupt leaves the output open, so that nothing is dropped while the command saves.
+        // Close the output only here: an interrupt leaves it open, so that nothing is dropped while the command saves its work.
         if (this.task.isSaving) this.output.close()
         void this.handle({ type: 'ended', outcome })
       },
@@ -445,13 +437,13 @@ export class WorkerAttempt {
     })
   }
 
-  /** The submitter may be away, and nothing may wait for it. */
+  /** Whether the submitter may go offline, so that nothing may block on it. */
   private get isDetached(): boolean {
     const { attachedTtlMs } = this.task.record
     return attachedTtlMs === undefined && this.task.submitter !== this.context.transport.self
   }
 
-  /** A command inside another task has the secrets of that one too. */
+  /** A command that runs inside another task also has the enclosing task's secrets. */
   private createMask(output: AttemptOutput): MaskedOutput | undefined {
     const { work, submitter } = this.task.record
     const inside = work && commandOf(work)?.inside

@@ -53,25 +53,22 @@ export const NO_FUNCTIONS: FunctionExecutor = {
 
 /** Assigns the GPUs of this machine to attempts. */
 export interface TaskDevices {
-  /** Settles when the facts for `take` are up to date; `undefined`: there is nothing to wait for. */
+  /** Settles when the GPU state that `take` reads is up to date; `undefined` if there is nothing to wait for. */
   renewFor?(record: OfferRecord): Promise<void> | undefined
-  /**
-   * @returns the reason why the attempt cannot have the devices that its task needs; `undefined`: it holds them until
-   * `giveBack`.
-   */
+  /** Assigns devices to the attempt until `giveBack`. @returns the reason if they are unavailable, otherwise `undefined`. */
   take(record: OfferRecord): Reason | undefined
-  /** The devices are free of the attempt, or are withheld. */
+  /** Releases the attempt's devices, which become free or are withheld from other tasks. */
   giveBack(execution: ExecutionId): void
-  /** Variables that make the command see its devices and no others. @param asked those that it would have otherwise. */
+  /** Variables that restrict the command to its own devices. @param asked the variables that the command would otherwise get. */
   environmentOf(
     execution: ExecutionId,
     asked?: Readonly<Record<string, string>>,
   ): Readonly<Record<string, string>>
-  /** The files of its AMD GPUs, which a container or a sandbox must show. */
+  /** The device files of the execution's AMD GPUs, which a container or a sandbox must expose. */
   deviceFilesOf?(execution: ExecutionId): readonly DeviceFile[]
 }
 
-/** ROCm counts only the GPUs whose files it finds, so in a container or a sandbox the task's own have the first positions. */
+/** ROCm numbers only the GPUs whose device files it finds, so in a container or a sandbox the task's GPUs start at index 0. */
 export function amongOwnDevices(env: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   const positions = env['HIP_VISIBLE_DEVICES']
   return positions && env['ROCR_VISIBLE_DEVICES'] ? { ...env, ROCR_VISIBLE_DEVICES: positions } : env
@@ -86,22 +83,19 @@ export const NO_DEVICES: TaskDevices = {
 
 /** The folders that are uploaded with commands. */
 export interface TaskFiles {
-  /** Makes the copy of the submitter's folder equal to it. @returns sentences for the user where it is not. @throws CodedError */
+  /** Syncs the worker's copy with the submitter's folder. @returns warnings for the user about remaining differences. @throws CodedError */
   bring(
     record: OfferRecord,
     report: (progress: FilesProgress) => void,
     signal: AbortSignal,
   ): Promise<readonly string[]>
-  /**
-   * The command as it runs in the copy of the folder; unchanged for one without files.
-   * @param around the task inside which it runs, whose folder it then shares.
-   */
+  /** Adapts the command to run in the copy of its folder, if it has one. @param around the enclosing task, whose folder it shares. */
   inFolder(record: OfferRecord, around: OfferRecord | undefined, command: Command): Command
-  /** What the command must be able to write: its copy, and the file with the state of its setup. */
+  /** The paths that the command must be able to write: its copy of the folder, and its setup state file. */
   foldersOf(record: OfferRecord): readonly string[]
   /**
-   * Keeps what the command has made or changed until its submitter has it. Called when nothing of the command is left.
-   * @param signal ends further tries, because the task may run elsewhere.
+   * Keeps the files that the command created or changed until the submitter has them. Called after all its processes have ended.
+   * @param signal stops retries, because the task may run elsewhere.
    * @throws CodedError when a disk stays full, …
    */
   collect(
@@ -109,7 +103,7 @@ export interface TaskFiles {
     end: Pick<Outcome, 'cause' | 'exitCode'>,
     signal: AbortSignal,
   ): Promise<Outcome['files']>
-  /** The same when nobody wants what the command has made. */
+  /** Called instead of `collect` when the command's result files are not wanted. */
   leave(record: OfferRecord): Promise<void>
 }
 
@@ -144,7 +138,7 @@ export interface WorkerContext {
   /** Absent in a simulation, and when the owner has set `PATH`. */
   readonly loginPath?: Pick<LoginPath, 'refresh' | 'markStale'> | undefined
   readonly isGuest?: (submitter: PeerId) => boolean
-  /** The last change to a command before it starts. @throws CodedError */
+  /** Confines a command, as the last step before it starts. @throws CodedError */
   readonly confine?: (record: OfferRecord, spec: ExecutionSpec) => ExecutionSpec
   readonly functions: FunctionExecutor
   readonly devices: TaskDevices
@@ -160,7 +154,7 @@ export interface WorkerContext {
   readonly transport: Transport
   readonly link: TaskLink
   readonly clock: Clock
-  /** The number of this run of the node; higher than in every earlier run. */
+  /** The node's incarnation number, which rises with every restart. */
   readonly life: number
   readonly scheduler: Scheduler
   readonly logger: Logger
@@ -172,13 +166,10 @@ export interface WorkerContext {
   readonly leaseTtlMs: number
   /** How the known admin orders affect this node. */
   readonly adminState: () => AdminState
-  /** The running attempt with this execution, if that submitter may enter it. */
+  /** Finds the running attempt with this execution id, if `submitter` may run commands inside it. */
   readonly taskAround: (execution: string, submitter: PeerId) => OfferRecord | undefined
   readonly fatal: (error: CodedError) => void
 }
 
-/**
- * Time between KILL and the proof that nothing is left. It is enough to read the process table a few times on a busy
- * machine.
- */
+/** Time allowed after KILL to prove that no process is left: enough for a few reads of the process table on a busy machine. */
 export const PROOF_MS = 250

@@ -44,14 +44,12 @@ import type { TaskFiles } from './worker-context.ts'
 
 /** Renewals are due at thirds of a TTL of at least one second, so a tenth of that is precise enough. */
 const TICK_MS = 50
-/** Before its offer is accepted, a submitter only repeats, binds or cancels it. Further messages overtake the offer. */
+/** Until an offer is accepted, its submitter only repeats, binds or cancels it. Messages beyond this limit are not deferred. */
 const DEFERRED_MESSAGES_MAX = 16
 
 type CancelMessage = Extract<TaskMessage, { type: 'remote_task_cancel' }>
 
-/**
- * With these reasons the submitter says that the attempt no longer counts. Every other reason is a wish of its user.
- */
+/** Cancel reasons that mean the submitter has abandoned the attempt. Any other reason is a cancellation by the user. */
 const GIVEN_UP: ReadonlyMap<string, StopCause> = new Map([
   ['stale_lease', 'given-up'],
   ['unknown_task', 'given-up'],
@@ -63,9 +61,9 @@ interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget'
   readonly scope: string
   readonly reservations: Reservations
   readonly limitBlockers?: readonly Reason[]
-  /** Tells with each offer whether this node takes work of other nodes at all (promise P7). */
+  /** Whether this node accepts work from other nodes; read again for each offer (promise P7). */
   readonly remote: { readonly lends: boolean }
-  /** This node is frozen, and the submitter is too old to know what that means. */
+  /** Whether this node is frozen and the submitter's version is too old to respect that. */
   readonly ignoresFreeze?: (submitter: PeerId) => boolean
   readonly isAdmin?: (peer: PeerId) => boolean
   /** Why a command of this submitter cannot be confined here. */
@@ -86,7 +84,7 @@ export class Worker {
   /** Attempts whose results are being collected, and which no command may enter any more. */
   private readonly closed = new WeakSet<WorkerAttempt>()
   private lastEndNumber = 0
-  /** Executions from before the restart that are not proven to be over. */
+  /** Executions from before the restart whose processes may still be running. */
   private unquiet: readonly Leftover[] = []
   private cancelTick: StopTimer | undefined
   private stage: 'running' | 'stopping' | 'stopped' = 'running'
@@ -127,8 +125,8 @@ export class Worker {
   }
 
   /**
-   * Continues from the journal: ended attempts are relayed in the order of their ends, all others are reported now.
-   * @param leftovers executions that the guardian had not seen to their end. Every other one is proven to be gone.
+   * Resumes from the journal: ended attempts are relayed in the order in which they ended, and all others are reported at once.
+   * @param leftovers executions whose end the guardian did not observe. All other executions are proven to have terminated.
    */
   async start(leftovers: readonly Leftover[]): Promise<void> {
     this.unquiet = leftovers.filter(({ quiet }) => !quiet)
@@ -162,19 +160,19 @@ export class Worker {
     )
   }
 
-  /** The lease was taken back: work under it has to end now. */
+  /** Stops the attempt that runs under a revoked lease. */
   leaseRevoked(leaseId: LeaseId): void {
     this.attemptTable.underLease(leaseId)?.leaseRevoked()
   }
 
-  /** This node does not run tasks of other nodes any more. Their terminals end, and other tasks may finish. */
+  /** Called when this node stops accepting remote tasks. Remote tasks with a terminal are stopped; the rest may finish. */
   lendingEnded(): void {
     for (const attempt of this.attemptTable.live)
       if (attempt.hasTerminal && attempt.task.submitter !== this.init.transport.self)
         void attempt.stop('not-lent')
   }
 
-  /** Adds a line to the output of each command that has run for so long, and has had no warning yet. */
+  /** Adds `line` to the output of each command that has run for `afterMs` and has not been warned yet. */
   warnOnce(line: string, afterMs: number): void {
     for (const attempt of this.attemptTable.live) attempt.warnOnce(line, afterMs)
   }
@@ -184,7 +182,7 @@ export class Worker {
       if (attempt.task.submitter !== this.init.transport.self) void attempt.stop('switched-off')
   }
 
-  /** The machine was expelled: its tasks end here, and results that wait for it are deleted. */
+  /** Stops the tasks of an expelled submitter and deletes its unfetched results. */
   submitterExpelled(peer: PeerId): void {
     for (const attempt of this.attemptTable.of(peer))
       void (attempt.ended ? attempt.handle({ type: 'acknowledged' }) : attempt.stop('given-up'))
@@ -197,7 +195,7 @@ export class Worker {
     )
   }
 
-  /** The newest of them for this task. */
+  /** The newest shared attempt of this task. */
   sharedOf(id: TaskId): WorkerAttempt | undefined {
     return this.shared().findLast(({ task }) => String(task.record.taskId) === id)
   }
@@ -215,7 +213,7 @@ export class Worker {
     )
   }
 
-  /** The owner of this machine wants to use a device that this execution has. */
+  /** Stops an execution because the machine's owner needs one of its GPUs. */
   yieldDevices(execution: ExecutionId): void {
     for (const attempt of this.attemptTable.live)
       if (executionIdOf(attempt.task.record) === execution) void attempt.stop('gpu-yielded')
@@ -232,7 +230,7 @@ export class Worker {
     await this.flush()
   }
 
-  /** A guest's `populi exec` that still ran could replace a folder with a link while the node moves the results out of it. */
+  /** Stops a guest's `populi exec` commands first: they could swap a folder for a symlink while the node moves results out of it. */
   private filesAfterInnerCommands(): TaskFiles {
     const files = this.init.files()
     const endInner = async ({ submitter, ...name }: OfferRecord): Promise<void> => {
@@ -272,7 +270,7 @@ export class Worker {
     this.cancelTick ??= this.init.scheduler.every(TICK_MS, () => this.tick())
   }
 
-  /** Calls the attempts that have something due, or all running ones while an order forbids them to continue. */
+  /** Ticks the attempts that have something due, or all running attempts while an admin order forbids them to continue. */
   private tick(): void {
     const { clock } = this.init
     const now = clock.now()
@@ -364,7 +362,7 @@ export class Worker {
     this.refuse(from, envelope, lack)
   }
 
-  /** The offer may come from a newer version. The submitter is then told so and can ask another node. */
+  /** `undefined` if the offer is unreadable, such as one from a newer version. It is then refused, and the submitter can try another node. */
   private recordOf(from: PeerId, envelope: Envelope): OfferRecord | undefined {
     const { clock, logger } = this.init
     try {
@@ -416,7 +414,7 @@ export class Worker {
       this.finished.add(keyOf(envelope), { at: this.init.clock.wall(), mayBeLeft: false })
   }
 
-  /** A refusal says that nothing of the attempt executes here. */
+  /** A refusal guarantees that the attempt is not running here, so none is sent if processes may be left. */
   private sayFinished(to: PeerId, message: TaskMessage, { mayBeLeft }: { mayBeLeft: boolean }): void {
     if (!mayBeLeft) this.sayRefused(to, message, 'lease_expired')
   }
@@ -429,7 +427,7 @@ export class Worker {
     const remote = from !== this.init.transport.self
     const { exec_lease_id: leaseId } = envelope
     if (envelope.populi_scope_id !== this.init.scope) return 'wrong_scope'
-    // A submitter that makes this offer may be too old to know the exact reason.
+    // A remote submitter that still sends offers here may be too old to understand `worker_runs_no_commands`.
     if (this.init.config.runsNoCommands) return remote ? 'worker_refuses_remote' : 'worker_runs_no_commands'
     const blocker = blockerOf(this.init.adminState())
     if (blocker !== undefined) return blocker
@@ -439,9 +437,9 @@ export class Worker {
     // There is one attempt per lease, whatever another message says.
     if (this.attemptTable.get(keyOf(envelope)) !== undefined) return 'lease_expired'
     if (leaseId !== undefined && this.attemptTable.underLease(leaseId) !== undefined) return 'lease_expired'
-    // The id of an execution leads to its folder and its GPUs, and without a lease its submitter chooses all of it.
+    // The execution id gives access to a folder and GPUs, and without a lease the submitter could choose another submitter's id.
     if (remote && leaseId === undefined && this.isExecutionTaken(from, envelope)) return 'attempt_running'
-    // No lease keeps a submitter whose journal was restored from offering a bound task a second time.
+    // Bound tasks have no lease, so a submitter with a restored journal could offer the same task twice.
     if (this.runningFor(from).includes(envelope.task_id)) return 'attempt_running'
     if ((deadlineLeftMs(envelope, this.init.clock.wall()) ?? 1) <= 0) return 'timed_out'
     return this.stage === 'running' ? undefined : 'worker_full'
@@ -459,24 +457,18 @@ export class Worker {
     return this.init.config.bindsTasks && (leaseId ?? serial) !== undefined
   }
 
-  /** The offer was made before this node restarted, or its lease counts from a reading that this run has not made. */
+  /** Whether the offer predates this node's restart, or its lease starts at a time that this node's clock has not reached. */
   private isOfThePast({ lease_start: start }: Envelope): boolean {
     return start?.life !== this.init.life || start.clockMs > this.init.clock.now()
   }
 
-  /**
-   * Before the restart the node may have started it without a trace in the journal. Then the submitter must not hear
-   * that nothing of it executes.
-   */
+  /** Whether the attempt may still be running from before the restart, with no journal record. A refusal would then be a false guarantee. */
   private mayBeLeft(message: Envelope | CancelMessage): boolean {
     const id = executionIdOf({ taskId: message.task_id, ...attemptNameIn(message) })
     return this.unquiet.some(({ executionId }) => executionId === id || isFunctionHost(executionId))
   }
 
-  /**
-   * An unknown attempt is recorded as one that ended before it began (`offered-task.ts`). For a finished one the answer
-   * is the same as to its offer.
-   */
+  /** Cancelling an unknown attempt records it as ended before it began (`offered-task.ts`). A finished attempt is answered as for a repeated offer. */
   private onCancel(from: PeerId, cancel: CancelMessage): void {
     const givenUp = GIVEN_UP.get(cancel.reason)
     const known = this.attemptOf(from, cancel)
@@ -532,7 +524,7 @@ export class Worker {
     this.giveBack(attempt.task.record)
     const mayBeLeft = attempt.task.record.mayBeLeft === true
     this.finished.add(attempt.key, { at: this.init.clock.wall(), mayBeLeft })
-    // The end was recorded in the journal and waits for a write.
+    // The next tick flushes the attempt's final journal record to disk.
     this.keepTime()
   }
 }
@@ -548,7 +540,7 @@ function isLeft(record: OfferRecord, unquiet: readonly Leftover[]): boolean {
   )
 }
 
-/** Whether only the run of this node whose clock the offer names may start it. */
+/** Whether the offer is valid only for the incarnation of this node that it names. */
 const isOfOneGeneration = ({ exec_lease_id: leaseId, attempt_serial: serial }: Envelope): boolean =>
   (leaseId ?? serial) !== undefined
 

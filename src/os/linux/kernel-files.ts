@@ -1,4 +1,4 @@
-/** Reads files in which the kernel may or may not tell something. */
+/** Reads optional kernel files. A missing or unreadable file or folder counts as empty. */
 import { readdirSync, readFileSync } from 'node:fs'
 
 export function textOf(path: string): string {
@@ -17,5 +17,5 @@ export function entriesOf(folder: string): readonly string[] {
   }
 }
 
-/** Where programs expect the kernel's file systems. */
+/** The standard mount points of procfs and sysfs. */
 export const KERNEL_FOLDERS = { procfs: '/proc', sysfs: '/sys' } as const

@@ -1,8 +1,8 @@
-/** What tells a process of a container from others. Every account may read these files, whatever the process has done to its environment. */
+/** Identifies a container's processes. Every account can read these `/proc` files, whatever the process has done to its environment. */
 import { readFileSync } from 'node:fs'
 import { orUndefined } from './processes.ts'
 
-/** Whether the path of a folder that is mounted for the process contains this text. */
+/** Whether any mount path of the process contains `part`. */
 export function hasMount(pid: number, part: string): boolean {
   try {
     return orUndefined(() => readFileSync(`/proc/${pid}/mountinfo`, 'latin1'))?.includes(part) === true
@@ -13,7 +13,7 @@ export function hasMount(pid: number, part: string): boolean {
   }
 }
 
-/** The pid that a process has in its container; `undefined` when it shares the pids of this process, or has ended. */
+/** The pid of a process inside its container; `undefined` if it is in our pid namespace or has ended. */
 export function innerPidOf(pid: number): number | undefined {
   const status = orUndefined(() => readFileSync(`/proc/${pid}/status`, 'utf8')) ?? ''
   const inner = /^NSpid:.*\d\t(\d+)$/m.exec(status)?.[1]

@@ -1,4 +1,4 @@
-/** The hardware behind a network interface. Only a card itself listens while its machine sleeps. */
+/** The hardware behind a network interface. Only a physical card receives packets while the machine sleeps. */
 
 import { join } from 'node:path'
 import { entriesOf, textOf } from './kernel-files.ts'

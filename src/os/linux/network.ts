@@ -15,10 +15,10 @@ const SYSTEM = '/sys/class/net'
 /** macOS names every tunnel `utun`. ZeroTier's device looks like that of a virtual machine. */
 const OVERLAY_NAME = /^(wg|tailscale|utun|zt)/
 const CONTAINERS_NAME = /^(docker|br-|veth|virbr|cni|podman|lxc|lxd|incusbr|flannel|cali|vnet|vmnet|vboxnet)/
-/** `IFF_TUN` of `linux/if_tun.h`: a device for packets, as VPNs use it. Virtual machines have one for frames. */
+/** `IFF_TUN` of `linux/if_tun.h`: a TUN device (IP packets), as used by VPNs. Virtual machines use TAP devices (Ethernet frames). */
 const IFF_TUN = 1
 
-/** Where the kernel says nothing, the name decides. @param system the folder in which Linux describes its interfaces. */
+/** Classifies an interface by sysfs, or by its name where sysfs has no answer. @param system the sysfs folder of the interfaces. */
 export function kindOfInterface(name: string, system: string = SYSTEM): InterfaceKind {
   if (OVERLAY_NAME.test(name)) return 'overlay'
   if (isMacos()) return kindOnMacos(name)
@@ -41,13 +41,13 @@ function kindOnMacos(name: string): InterfaceKind {
   return /^bridge1\d\d/.test(name) || CONTAINERS_NAME.test(name) ? 'containers' : 'other'
 }
 
-/** `undefined` on systems that do not tell it in a file. In a container, `/sys` can describe the host. */
+/** `undefined` on systems without these files. `/proc` comes first because in a container `/sys` can describe the host. */
 export function mtuOf(name: string): number | undefined {
   const text = textOf(`/proc/sys/net/ipv6/conf/${name}/mtu`) || textOf(`${SYSTEM}/${name}/mtu`)
   return text === '' ? undefined : Number(text)
 }
 
-/** From Linux's table of IPv4 routes, whose lines begin with the interface and the destination. */
+/** The interfaces with an IPv4 default route. Each line of Linux's route table begins with the interface and the destination. */
 export function defaultInterfaces(): ReadonlySet<string> {
   const routes = textOf('/proc/self/net/route').matchAll(/^(\S+)\t0{8}\t.*$/gm)
   return new Set([...routes].map(([, name = '']) => name))
@@ -56,7 +56,7 @@ export function defaultInterfaces(): ReadonlySet<string> {
 /** `ATF_COM` of `linux/if_arp.h`: the neighbour has answered. */
 const ANSWERED = 0x2
 
-/** The IPv4 neighbours in Linux's table, each with its hardware address. Empty on other systems, which then judge no local network. */
+/** Linux's ARP table: MAC addresses by IPv4 address. Empty on other systems, which therefore skip checks of the local network. */
 export function hardwareNeighbours(): ReadonlyMap<string, string> {
   const rows = textOf('/proc/self/net/arp').trim().split('\n').slice(1)
   const fields = rows.map((row) => row.split(/\s+/))

@@ -9,11 +9,11 @@ const SHARED = ['nvidiactl', 'nvidia-uvm', 'nvidia-uvm-tools', 'dxg']
 
 interface NvidiaNodes {
   readonly paths: readonly string[]
-  /** False when the nodes of all GPUs are among them. */
+  /** False when `paths` falls back to the device nodes of all GPUs. */
   readonly isExact: boolean
 }
 
-/** The nodes that a program needs for these GPUs. The driver's files name no MIG instance, so that gets all nodes. */
+/** The device nodes needed for these GPUs. The driver's files do not list MIG instances, so a MIG instance gets all device nodes. */
 export function nvidiaNodes(uuids: readonly string[], root = '/'): NvidiaNodes {
   if (uuids.length === 0) return { paths: [], isExact: true }
   const folder = join(root, 'proc/driver/nvidia/gpus')

@@ -6,10 +6,10 @@ import { entriesOf } from './kernel-files.ts'
 /** Access mode bits of `open`: 0 is reading only. */
 const ACCESS_MODE = 0o3
 
-/** By their paths. */
+/** Keyed by path. */
 export type OpenFiles = ReadonlyMap<string, 'writes' | 'appends'>
 
-/** Linux tells this of the processes of one's own account. Elsewhere the time since the last change has to do. */
+/** Covers only this account's processes, and only on Linux. Otherwise callers must rely on the modification time. */
 export function filesOpenForWriting(folder: string): OpenFiles {
   const real = realpathSync(folder)
   const open = new Map<string, 'writes' | 'appends'>()
@@ -24,12 +24,12 @@ export function filesOpenForWriting(folder: string): OpenFiles {
         if ((flags & ACCESS_MODE) !== 0)
           open.set(folder + file.slice(real.length), flags & constants.O_APPEND ? 'appends' : 'writes')
       } catch {
-        // It was closed meanwhile.
+        // The file was closed during the scan.
       }
   return open
 }
 
-/** Whether an open file lies in the folder. A check of its path could be overtaken by a program that replaces a folder with a link. */
+/** Whether an open file is inside the folder. Checking its path instead would race with a program that swaps a folder for a symlink. */
 export const isOpenBelow = (file: number, folder: string): boolean =>
   process.platform !== 'linux' || readlinkSync(`/proc/self/fd/${file}`).startsWith(`${realpathSync(folder)}/`)
 

@@ -18,7 +18,7 @@ export class OwnLimits {
   private readonly memoryGroups: readonly MemoryGroup[]
   private readonly cpuFolder: string | undefined
 
-  /** @param machineBytes a limit above the memory of the machine is none. @param root is put before all paths. */
+  /** @param machineBytes the machine's total memory; higher limits are ignored. @param root a prefix for all paths. */
   constructor(machineBytes: number, root = '/') {
     this.memoryGroups = groupFolders('memory', root)
       .map((folder) => ({ folder, limitBytes: memoryLimitIn(folder) }))
@@ -29,7 +29,7 @@ export class OwnLimits {
     this.cpuFolder = quotas.find(({ cores }) => Number.isFinite(cores) && cores === this.cores)?.folder
   }
 
-  /** What the limits leave for a new program. The kernel drops cached files for it. */
+  /** The memory that the limits leave for a new program. The file cache counts as free, because the kernel can drop it. */
   availableBytes(): number {
     return Math.min(
       ...this.memoryGroups.map(({ folder, limitBytes }) => {
@@ -41,7 +41,7 @@ export class OwnLimits {
     )
   }
 
-  /** The CPU time of the group that has the quota. `undefined` without one, or where the kernel does not count it there. */
+  /** The CPU time used by the cgroup that has the quota. `undefined` without a quota or without CPU accounting in that cgroup. */
   usedCpuMs(): number | undefined {
     if (this.cpuFolder === undefined) return undefined
     const microseconds = fieldOf(textOf(join(this.cpuFolder, 'cpu.stat')), 'usage_usec')
@@ -72,7 +72,7 @@ function groupFolders(controller: string, root: string): readonly string[] {
 const unescaped = (path: string): string =>
   path.replace(/\\([0-7]{3})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 8)))
 
-/** Above `memory.high`, programs almost stand still. Version 1 also tells the limit of ancestors that a container does not see. */
+/** `memory.high` counts because programs almost stall above it. cgroup v1 also reports the limit of ancestors hidden from a container. */
 function memoryLimitIn(folder: string): number {
   const limits = [
     ...['memory.max', 'memory.high', 'memory.limit_in_bytes'].map((name) => numberIn(folder, name)),

@@ -1,4 +1,4 @@
-/** Tells a laptop from other machines, whether it is plugged in, and whether it can sleep. */
+/** Detects whether this machine is a laptop, is plugged in, and can suspend. */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,10 +9,9 @@ const SUPPLIES = '/sys/class/power_supply'
 /** Reads one attribute of a power supply. */
 type Supply = (attribute: string) => string | undefined
 
-/** Whether this machine runs on a battery when it is carried around. */
 export const hasBattery = (folder: string = SUPPLIES): boolean => suppliesIn(folder).some(isBattery)
 
-/** Whether it does so now. The chargers are asked first, because a battery also discharges beside a weak one. */
+/** Chargers are checked first, because a battery also discharges while a weak charger is plugged in. */
 export function isOnBattery(folder: string = SUPPLIES): boolean {
   const supplies = suppliesIn(folder)
   const batteries = supplies.filter(isBattery)
@@ -24,7 +23,7 @@ export function isOnBattery(folder: string = SUPPLIES): boolean {
 
 const isBattery = (supply: Supply): boolean => supply('type') === 'Battery'
 
-/** The supplies of the machine itself. That of a mouse or a headset does not count. */
+/** The machine's own power supplies, excluding those of peripherals such as a mouse or a headset. */
 function suppliesIn(folder: string): readonly Supply[] {
   return (unlessMissing(() => readdirSync(folder)) ?? [])
     .map(

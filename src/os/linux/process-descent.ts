@@ -27,7 +27,7 @@ export function hasSocket(pid: number, inode: string): boolean {
   )
 }
 
-/** Whether this process can see the sockets of that one: it is of the same account, and not in a container. */
+/** Whether we can see the sockets of process `pid`: it must belong to our account and not be in a container. */
 export function isInSight(pid: number): boolean {
   return orUndefined(() => readlinkSync(`/proc/${pid}/ns/net`)) === readlinkSync('/proc/self/ns/net')
 }
@@ -40,19 +40,19 @@ function orUndefined<Value>(read: () => Value): Value | undefined {
   }
 }
 
-/** Where this process finds a file that another one names. Relative paths and containers make it differ. */
+/** Translates a path as process `pid` sees it (with its own working directory and root) into a path that we can open. */
 export const pathSeenBy = (pid: number, path: string): string =>
   `/proc/${pid}/${path.startsWith('/') ? 'root' : 'cwd/'}${path}`
 
 /** `PROC_PID_INIT_INO` of the Linux kernel. */
 const FIRST_PID_NAMESPACE = 'pid:[4026531836]'
 
-/** The GPU driver reports the pids of that namespace. */
+/** The GPU driver reports pids as seen in the initial pid namespace. */
 export const isInFirstPidNamespace = (): boolean => readlinkSync('/proc/self/ns/pid') === FIRST_PID_NAMESPACE
 
-/** A shell command that fails if a process is alive. A zombie is not. @param pid text for the shell. */
+/** Builds a shell command that fails if the process is alive; a zombie counts as dead. @param pid a shell expression. */
 export const failsIfAlive = (pid: string): string => `! grep -qs "^State:.[^Z]" "/proc/${pid}/status"`
 
-/** The arguments of this process as the kernel got them, also those that are no UTF-8. */
+/** The raw bytes of this process's arguments, including invalid UTF-8. */
 export const ownArgumentBytes = (): Buffer | undefined =>
   process.platform === 'linux' ? readFileSync('/proc/self/cmdline') : undefined

@@ -62,9 +62,9 @@ export function listProcesses(since?: readonly number[]): ProcessInfo[] {
 }
 
 /**
- * After a short command, trying the few pids since its own is faster than listing all of `/proc`. They are read in rising order, so
- * a child that is still being forked is missed only while its parent is found alive.
- * @returns `undefined` when there are too many, or the pids have wrapped around.
+ * After a short command, probing the few pids assigned since its start is faster than listing `/proc`. Pids are read in ascending order,
+ * so a child that is still being forked is missed only if its parent is found alive.
+ * @returns `undefined` when there are too many pids, or they have wrapped around.
  */
 function listFew(since: readonly number[]): ProcessInfo[] | undefined {
   const first = Math.min(...since)
@@ -84,7 +84,7 @@ function listFew(since: readonly number[]): ProcessInfo[] | undefined {
 
 const FEW_PIDS_MAX = 32
 
-/** Threads take pids too, and can be opened although `/proc` does not list them. Field 38, the signal at its end, is -1 for them. */
+/** Threads have pids too, which `/proc` serves but does not list. Field 38, the exit signal, is -1 for a thread. */
 const isThread = (stat: string): boolean => stat.slice(stat.lastIndexOf(')') + 2).split(' ')[38 - 3] === '-1'
 
 /** The last pid that was assigned: the last field of `/proc/loadavg` (proc(5)). */
@@ -135,7 +135,7 @@ export function controlGroupOf(pid: number): string | undefined {
   return /^0::(.*)$/m.exec(orUndefined(() => readFileSync(`/proc/${pid}/cgroup`, 'utf8')) ?? '')?.[1]
 }
 
-/** The program and its arguments, for people. Empty when the process has ended. */
+/** The command line, for display. Empty when the process has ended. */
 export function commandLineOf(pid: number): string {
   const words = orUndefined(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8')) ?? ''
   return words.replaceAll('\0', ' ').trim().slice(0, LIMITS.leftCommandCharsMax).toWellFormed()
@@ -206,8 +206,9 @@ export function sendSignal(
 }
 
 /**
- * Most desktop kernels share the CPU equally among sessions, so the nice value of a process counts only within its own (sched(7)).
- * This sets the value of the session. @returns false when it must be tried again: an account may do it ten times a second.
+ * Sets the nice value of a process's session (autogroup). Most desktop kernels share the CPU equally among sessions, so a process's own
+ * value counts only within its session (sched(7)).
+ * @returns false if the caller must retry: an account may do this ten times a second.
  */
 export function lowerSession(pid: number, nice: number): boolean {
   try {

@@ -1,4 +1,4 @@
-/** The TCP sockets of this machine and the programs that have them, as Linux tells it in `/proc` (proc_pid_net(5)). */
+/** The TCP sockets of this machine and the processes that own them, read from `/proc` (proc_pid_net(5)). */
 
 import { readFileSync } from 'node:fs'
 import { readdir, readFile, readlink } from 'node:fs/promises'
@@ -25,12 +25,12 @@ const IPV6_LOOPBACK = `${'0'.repeat(24)}01000000`
 /** Addresses that a connection to 127.0.0.1 or ::1 reaches. */
 const LOOPBACK = new Set(['00000000', '0100007F', '0'.repeat(32), IPV6_LOOPBACK])
 
-/** `undefined` where the system does not tell. */
+/** `undefined` if `/proc` has no readable socket table. */
 async function tcpSockets(): Promise<readonly TcpSocket[] | undefined> {
   const [first, second = ''] = await Promise.all(
     ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'utf8').catch(() => undefined)),
   )
-  // A kernel without IPv6 has no second file.
+  // A kernel without IPv6 has no `tcp6` file.
   return first === undefined ? undefined : [first, second].flatMap(rowsOf)
 }
 
@@ -49,7 +49,7 @@ function rowsOf(table: string): readonly TcpSocket[] {
     })
 }
 
-/** The inodes of the sockets that listen on loopback, by port; `undefined` where the system does not tell. */
+/** The inodes of the sockets that listen on loopback, by port; `undefined` if the socket table is unavailable. */
 export async function listeningPorts(): Promise<ReadonlyMap<number, string> | undefined> {
   const listening = (await tcpSockets())?.filter(
     ({ state, local }) => state === LISTENS && LOOPBACK.has(local.address),
@@ -57,7 +57,7 @@ export async function listeningPorts(): Promise<ReadonlyMap<number, string> | un
   return listening && new Map(listening.map(({ local, inode }) => [local.port, inode]))
 }
 
-/** From where a port can be reached. */
+/** Whether a port has no listener, listeners on loopback only, or listeners on other addresses. */
 export async function listenScopeOf(port: number): Promise<'not' | 'on_loopback' | 'beyond_loopback'> {
   const addresses = ((await tcpSockets()) ?? [])
     .filter(({ state, local }) => state === LISTENS && local.port === port)
@@ -79,15 +79,15 @@ export async function clientPortsOf(port: number): Promise<readonly number[]> {
 
 type Connection = Pick<Socket, 'localAddress' | 'localPort' | 'remoteAddress' | 'remotePort'>
 
-/** The account that has the other end of a connection on loopback; `undefined` when the kernel does not tell. */
+/** The uid that owns the other end of a loopback connection; `undefined` if unknown. */
 export const accountOf = async (socket: Connection): Promise<number | undefined> =>
   (await otherEndOf(socket))?.uid
 
-/** The client's socket of a connection on loopback; `undefined` when no program has it any more. */
+/** The client's socket of a loopback connection; `undefined` once the client has closed it. */
 export async function otherEndOf(socket: Connection): Promise<Pick<TcpSocket, 'uid' | 'inode'> | undefined> {
   const isAt = (end: SocketEnd, address = '', port = 0): boolean =>
     end.port === port && end.address === hexOf(address)
-  // The kernel lists a socket that its program has closed as one of root, and without an inode.
+  // The kernel lists a closed socket as owned by root, with inode 0.
   return (await tcpSockets())?.find(
     ({ inode, local, remote }) =>
       inode !== '0' &&
@@ -102,11 +102,11 @@ function hexOf(address: string): string | undefined {
   return bytes && Buffer.from(bytes.reverse()).toString('hex').toUpperCase()
 }
 
-/** A process that has the socket. Those of other accounts cannot be told. */
+/** Finds a process that holds the socket. Processes of other accounts cannot be inspected. */
 export const pidWith = (inode: string | undefined): Promise<number | undefined> =>
   findHolder(inode, async () => true)
 
-/** Whether a process in the pid namespace of this one has the socket. No process can leave its pid namespace. */
+/** Whether a process in our pid namespace holds the socket. No process can leave its pid namespace. */
 export async function isHeldInOwnNamespace(inode: string): Promise<boolean> {
   const namespaceOf = (pid: string) => readlink(`/proc/${pid}/ns/pid`).catch(() => undefined)
   const own = await namespaceOf('self')

@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises'
 /** `USER_HZ` is 100 on every Linux that Node supports. */
 const MS_PER_TICK = 10
 
-/** The times of all cores together since the boot; zeros where the kernel does not tell them. */
+/** CPU ticks since boot, summed over all cores; zeros if `/proc/stat` is unavailable. */
 export function cpuTicks(): { readonly busy: number; readonly all: number } {
   const [user = 0, nice = 0, system = 0, idle = 0, waiting = 0, ...more] = textOf('/proc/stat')
     .split(/\s+/, 9)
@@ -25,7 +25,7 @@ export function cpuMsOf(pid: number): number {
 
 /**
  * The resident memory of a process in KiB, without cached files, which the kernel can drop; 0 when it has ended.
- * @param isShared its pages may belong to other processes too, as after a fork. Its share takes the kernel longer to count.
+ * @param isShared pages may be shared with other processes, as after a fork, so read the proportional size (PSS), which is slower.
  */
 export async function memoryKibOf(pid: number, isShared: boolean): Promise<number> {
   const rollup = isShared ? await readFile(`/proc/${pid}/smaps_rollup`, 'latin1').catch(() => '') : ''

@@ -1,19 +1,19 @@
 /**
- * Standard input that is peeked at before it is taken. What a command elsewhere does not read must still be there afterwards: a loop such as
- * `while read -r host; do populi run --on "$host" -- uptime; done < hosts` would otherwise lose its list to the first command.
+ * Standard input that can be peeked at without consuming it. Bytes that a remote command does not read must stay available: otherwise a
+ * loop such as `while read -r host; do populi run --on "$host" -- uptime; done < hosts` would lose its list to the first command.
  */
 import { closeSync, fstatSync, readFileSync, readSync } from 'node:fs'
 
 export interface WaitingInput {
-  /** Up to `max` bytes that stay where they are; empty at the end of the input; `undefined` when there is nothing yet. */
+  /** Returns up to `max` bytes without consuming them; empty at the end of input; `undefined` if none are available yet. */
   peek(max: number): Uint8Array | undefined
-  /** Whether nothing can follow these bytes, which were all that `look` found. */
+  /** Whether the input ends after the `bytes` that `peek` returned. */
   isAll(bytes: number): boolean
-  /** Removes bytes that `look` has returned. */
+  /** Consumes bytes that `peek` has returned. */
   take(bytes: number): void
 }
 
-/** `undefined` for a kind of input that nobody can peek at without taking it, and on macOS, which has neither `tee` nor `/proc`. */
+/** `undefined` if this kind of input does not support peeking, and on macOS, which has neither tee(2) nor `/proc`. */
 export async function openWaitingInput(descriptor: number): Promise<WaitingInput | undefined> {
   if (process.platform !== 'linux') return undefined
   const stat = fstatSync(descriptor)
@@ -32,7 +32,7 @@ function take(descriptor: number, bytes: number): void {
 }
 
 function waitingFile(descriptor: number): WaitingInput {
-  /** Node.js cannot tell the position, but the kernel shows it. */
+  /** Node.js has no API for the file offset, so it is read from `/proc`. */
   const position = (): number =>
     Number(/^pos:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${descriptor}`, 'latin1'))?.[1] ?? 0)
   return {
@@ -56,7 +56,7 @@ const O_CLOEXEC = 0o2000000
 
 type Call = (...args: readonly unknown[]) => number
 
-/** tee(2) copies what waits in a pipe, and recv(2) can leave it in a socket. */
+/** Peeks at a pipe with tee(2), and at a socket with recv(2) and `MSG_PEEK`. */
 async function waitingPipe(descriptor: number, isSocket: boolean): Promise<WaitingInput | undefined> {
   const { default: koffi } = await import('koffi').catch(() => ({ default: undefined }))
   if (koffi === undefined) return undefined

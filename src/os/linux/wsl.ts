@@ -4,7 +4,7 @@ import { release } from 'node:os'
 import { join } from 'node:path'
 import { entriesOf } from './kernel-files.ts'
 
-/** Microsoft's kernels end in `-microsoft-standard-WSL2`. With a kernel of the owner, the folder of WSL's sockets still tells. */
+/** Microsoft's kernel releases end in `-microsoft-standard-WSL2`. With a custom kernel, WSL is detected by its socket folder. */
 export const isWsl = (): boolean => /microsoft.*WSL2/i.test(release()) || existsSync('/run/WSL')
 
 /**

@@ -2,7 +2,7 @@ import { latestOutput } from './programs.ts'
 
 const pmset = latestOutput('pmset', ['-g', 'batt'])
 
-/** @param text the output of `pmset -g batt`. It also lists an uninterruptible power supply, which makes no laptop. */
+/** @param text the output of `pmset -g batt`. It may also list a UPS, which must not count as a laptop battery. */
 export const macPower = (
   text = pmset(),
 ): { readonly hasBattery: boolean; readonly isOnBattery: boolean } => ({

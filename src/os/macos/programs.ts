@@ -1,4 +1,4 @@
-/** macOS has no `/proc` and `/sys`, so its programs are asked instead. */
+/** macOS has no `/proc` or `/sys`, so system information comes from command-line tools. */
 import { execFile, execFileSync } from 'node:child_process'
 import { CodedError, LIMITS } from '../../base/index.ts'
 

@@ -12,7 +12,7 @@ export async function refuseToShadow(host: string, port: number): Promise<void> 
     .getBuiltinModule('node:net')
     .connect({ host, port, timeout: LIMITS.macosProgramMsMax })
   const isHeld = await new Promise<boolean>((resolve) => {
-    // Loopback refuses at once, so silence means a server whose queue is full.
+    // A closed loopback port refuses at once, so a timeout means a server with a full backlog.
     socket.on('connect', () => resolve(true)).on('timeout', () => resolve(true))
     socket.on('error', () => resolve(false))
   })

@@ -50,21 +50,20 @@ interface Program {
   readonly terminal?: string | undefined
 }
 
-/** How a process ended: wait(2). */
+/** How a process ended, as reported by wait(2). */
 export interface ProcessExit {
   readonly pid: number
   readonly exitCode?: number
   /** The number of the signal. */
   readonly signal?: number
-  /** The time of the process and of all descendants that were waited for. */
+  /** The CPU time of the process and of all descendants that were waited for. */
   readonly cpuMs: number
-  /** The peak of the largest of them. Until it loads its program, a process counts the memory of the one that started it. */
+  /** The highest peak resident memory among the process and those descendants. Before exec, a process counts its parent's memory. */
   readonly peakKib: number
 }
 
 type Call = (...args: readonly unknown[]) => number
 
-/** A system call failed. */
 export class SystemCallError extends Error {
   /** Name of the error, such as `ENOENT`. */
   readonly code: string
@@ -169,13 +168,13 @@ export class CLibrary {
    */
   start({ path, argv, environment, cwd, stdio, terminal }: Program): number {
     const { init, open, dup, close, destroy } = this.actions
-    // The program inherits the folder of this process, and nothing else runs here meanwhile.
+    // Without `addChdir`, we change our own directory for the child to inherit. That is safe because this method is synchronous.
     const back = cwd !== undefined && this.addChdir === undefined ? process.cwd() : undefined
     const actions = Buffer.alloc(OPAQUE_BYTES)
     const pid = new Int32Array(1)
     succeed(init(actions))
     try {
-      // Above all descriptors that are copied below. The first terminal that the leader of a session opens controls the session.
+      // A descriptor number above all that `dup` uses. The first terminal that a session leader opens becomes its controlling terminal.
       const spare = Math.max(stdio.length, ...stdio.map((source = 0) => source + 1))
       if (terminal !== undefined) succeed(open(actions, spare, terminal, O_RDWR, 0))
       for (const [target, source = spare] of stdio.entries()) succeed(dup(actions, source, target))

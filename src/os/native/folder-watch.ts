@@ -22,7 +22,7 @@ let calls: { init(flags: number): number; add(file: number, path: string, mask: 
 /** How many more files this process may watch. */
 let freeWatches = 0
 
-/** The other programs of the account keep half of its watches. */
+/** Returns half of the account's inotify watch limit, leaving the rest to other programs. */
 function readOwnWatches(): number {
   try {
     return Number(readFileSync('/proc/sys/fs/inotify/max_user_watches', 'utf8')) / 2
@@ -56,7 +56,7 @@ export class FolderWatch {
     return file < 0 ? undefined : new FolderWatch(file, root)
   }
 
-  /** Watches the names directly in a folder. @param folder relative to the root, and empty for the root itself. */
+  /** Watches a folder's direct entries. @param folder relative to the root, and empty for the root itself. */
   add(folder: string): void {
     const watch = calls?.add(this.file, `${this.root}/${folder}`, CHANGED | GONE) ?? -1
     if (watch < 0) this.isComplete = false
@@ -78,7 +78,7 @@ export class FolderWatch {
     return true
   }
 
-  /** @returns the paths that have changed since the last call, or `undefined` from the moment when any may have been missed. */
+  /** @returns the paths changed since the last call. Once an event may have been lost, always `undefined`. */
   read(): Set<string> | undefined {
     const { buffer } = this
     const paths = new Set<string>()

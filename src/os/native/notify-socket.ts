@@ -28,7 +28,7 @@ export class NotifySocket {
     ]) as Call
     const address = socketAddress(path)
     const fd = socket(AF_UNIX, SOCK_DGRAM_CLOEXEC, 0)
-    // A manager that does not listen any more is no reason to stop, so the result does not matter.
+    // The result is ignored: the node keeps running even if the service manager has stopped listening.
     this.send = (message) => void sendto(fd, message, message.length, MSG_NOSIGNAL, address, address.length)
   }
 

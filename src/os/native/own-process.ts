@@ -16,8 +16,8 @@ export class OwnProcess {
   private readonly library = koffi.load(null)
 
   /**
-   * Keeps this process and its descendants from abstract unix sockets that others have made.
-   * @returns false where the kernel cannot do that: before Linux 6.12, or without Landlock.
+   * Blocks this process and its descendants from abstract unix sockets created by other processes.
+   * @returns false if the kernel lacks support: before Linux 6.12, or without Landlock.
    */
   scopeAbstractSockets(): boolean {
     const rules = BigUint64Array.of(0n, 0n, LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET)
@@ -32,14 +32,14 @@ export class OwnProcess {
     return true
   }
 
-  /** A file in memory, which the next program inherits and reads from its beginning. @returns its descriptor. */
+  /** Creates an in-memory file that stays open across `exec`, at offset 0. @returns its descriptor. */
   memoryFile(bytes: Uint8Array): number {
     const file = checked(this.library.func('memfd_create', 'int', ['str', 'uint'])('populi', 0))
     for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at, bytes.length - at, at)
     return file
   }
 
-  /** The next program inherits the standard streams, and no other file that is open now. */
+  /** Marks every open file except the standard streams as close-on-exec. */
   passOnlyStandardStreams(): void {
     const fcntl = this.library.func('fcntl', 'int', ['int', 'int', 'int'])
     // Node.js marks the standard streams as close-on-exec, and LevelDB does not mark its files.
@@ -47,7 +47,7 @@ export class OwnProcess {
       fcntl(file, F_SETFD, file > 2 ? FD_CLOEXEC : 0)
   }
 
-  /** The next program inherits this. */
+  /** The signal stays ignored after `exec`. */
   ignore(signal: number): void {
     this.library.func('signal', 'intptr', ['int', 'intptr'])(signal, SIG_IGN)
   }

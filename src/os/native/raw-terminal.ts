@@ -5,7 +5,7 @@ const TCSADRAIN = 1
 /** `struct termios` has 60 bytes on Linux, and 72 on macOS. */
 const TERMIOS_BYTES = 128
 
-/** Raw mode of Node.js still turns a line feed into two characters, which damages the screens of tmux and others. */
+/** Sets full raw mode and returns a function that undoes it. Node's raw mode still turns LF into CRLF, which garbles programs like tmux. */
 export function makeRaw(descriptor: number): () => void {
   const library = koffi.load(null)
   const get = library.func('tcgetattr', 'int', ['int', 'void *'])

@@ -8,7 +8,7 @@ const [RENAME_NOREPLACE, RENAME_EXCHANGE] = [1, 2]
 const [RENAME_SWAP, RENAME_EXCL] = [2, 4]
 export type RenameWith = (from: string, to: string, how: 'new' | 'exchange') => string | undefined
 
-/** Returns the name of the error, if there is one. */
+/** The returned function gives the errno name on failure, and `undefined` on success. */
 export function bindRename(): RenameWith {
   try {
     const library = koffi.load(null)

@@ -5,13 +5,13 @@ import type { TaskView } from '../../../node/control/index.ts'
 import { nameOfTask, unaskedText } from '../listing.ts'
 import { ANYWHERE_CALLS, isWholeId } from '../spec.ts'
 
-/** A node that was not restarted after an update knows only whole ids. */
+/** Ignores the error from an older node (not restarted since an update), which supports only full task ids. */
 export function unlessOlderNode(thrown: unknown): undefined {
   if (toCodedError(thrown).code !== 'wire.unknown_type') throw thrown
   return undefined
 }
 
-/** @returns `undefined` when the word can only be a whole id. */
+/** @returns `undefined` if `typed` must be treated as a full task id. */
 export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined> {
   if (isWholeId(typed) || typed === '') return undefined
   const found = await cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends }).catch(unlessOlderNode)

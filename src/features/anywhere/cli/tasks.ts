@@ -31,7 +31,7 @@ import { unlessOlderNode } from './find-task.ts'
 
 /** Ended tasks that are listed by default: the list should fit on a screen. */
 const ENDED_LISTED = 20
-/** With --all or --state: more than the journal has, which these options have always listed whole. */
+/** The limit with --all or --state. It exceeds the journal's capacity, so that these options list the whole journal. */
 const MANY_LISTED = 1000
 const SINCE_MS_MAX = 366 * 24 * 3_600_000
 const ENDED: readonly TaskState[] = ['completed', 'failed', 'cancelled']
@@ -99,7 +99,7 @@ async function list(cli: Cli, options: TasksOptions, words: readonly string[]): 
     collect(cli, { ...query, states: states.filter((one) => !ENDED.includes(one)) }, LIMITS.historyTasksMax),
     collect(cli, { ...query, states: states.filter((one) => ENDED.includes(one)) }, limit),
   ])
-  // A task can end between the two questions.
+  // Deduplicate, because a task can end between the two queries.
   const byId = new Map([...unfinished.tasks, ...ended.tasks].map((task) => [task.taskId, task]))
   const tasks = [...byId.values()].sort(newestFirst).reverse()
   const unasked = [
@@ -133,7 +133,7 @@ async function queryOf(
     text: words.join(' '),
     partOf: array?.taskId,
     mesh: mesh === true || array?.submitter !== undefined,
-    // Programs have always got the members, and an array itself runs on no machine.
+    // List array members individually for JSON, whose consumers expect them, and for `--on`, because an array itself runs on no machine.
     members: (cli.json && mesh !== true) || node !== undefined ? 'all' : 'folded',
     sinceUnixMs: since === undefined ? undefined : unixMs(cli.io.now() - since),
     before: taskId && { createdUnixMs, taskId },

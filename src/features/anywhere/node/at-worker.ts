@@ -1,4 +1,4 @@
-/** What a worker answers about an attempt while its submitter is away. */
+/** Answers calls about an attempt on its worker while the submitter is unreachable. */
 
 import { CodedError, type NodeId, type TaskId } from '../../../base/index.ts'
 import type { LogEvent, LogRequest, Report, TaskDetailView, TaskView } from '../../../node/control/index.ts'
@@ -8,7 +8,7 @@ import { bareDetail } from '../listing.ts'
 
 const POLL_MS = 200
 
-/** The state of the task if this end is its last one. The submitter decides about all other ends. */
+/** The task's final state, if this attempt's outcome determines it. Otherwise the submitter decides what happens next. */
 function finalStateOf({ outcome, shared }: OfferRecord): TaskView['state'] | undefined {
   if (outcome === undefined || !isAboutTheTask(outcome.cause)) return undefined
   if (outcome.cause === 'cancelled') return 'cancelled'
@@ -26,7 +26,7 @@ export class AtWorker {
     this.host = host
   }
 
-  /** The tasks of this node itself are in its journal. */
+  /** Omits tasks that this node submitted, because those are listed from its journal. */
   views(): readonly TaskView[] {
     const { node, identity } = this.host
     return node.worker
@@ -93,7 +93,7 @@ export class AtWorker {
     const { record } = attempt.task
     if (finalStateOf(record) !== undefined) throw new CodedError('task.ended', { taskId: record.taskId })
     await this.host.node.worker.cancelHere(attempt)
-    // The submitter may have acknowledged the result meanwhile, and then only it has the outcome.
+    // If the submitter has acknowledged the result meanwhile, the worker no longer has the outcome.
     if (finalStateOf(attempt.task.record) === undefined) throw this.away(record)
     return this.view(attempt.task.record)
   }
@@ -146,7 +146,7 @@ export class AtWorker {
     return new CodedError('task.submitter_away', { taskId, submitter: this.host.node.rpc.nameOf(submitter) })
   }
 
-  /** @throws CodedError `task.unknown` when the submitter is back, so that the caller asks it. */
+  /** @throws CodedError `task.unknown` once the submitter is reachable again, so that the caller retries there. */
   private async pause({ task }: WorkerAttempt, signal: AbortSignal): Promise<void> {
     const { scheduler, node } = this.host
     await sleep(scheduler, POLL_MS)

@@ -1,7 +1,4 @@
-/**
- * Passes a control call about a task on to the machine that has it. The call crosses a byte stream exactly as it crosses the
- * control socket, so a new call needs no code here.
- */
+/** Forwards a control call to the machine that has the task. It uses the control socket's protocol over a byte stream, so new calls need no code here. */
 
 import {
   CodedError,
@@ -53,7 +50,7 @@ export class Forwarding {
     this.mesh = mesh
   }
 
-  /** Call this when the journals are read. */
+  /** Call this after the journals have been loaded. */
   start(): void {
     const { node, control, fatal } = this.host
     node.streams.handle(CALL_STREAM, (from, stream) => {
@@ -79,7 +76,7 @@ export class Forwarding {
     return this.again(args[1] as AbortSignal, (onFound) => this.once(call, args, onFound))
   }
 
-  /** Makes the call at this machine, whatever it knows. */
+  /** Makes the call on `peer`, without checking that `peer` has the task. */
   async callAt(peer: PeerId, call: Call, args: unknown[]): Promise<unknown> {
     const { node, network, scheduler } = this.host
     const name = node.rpc.nameOf(peer)
@@ -90,7 +87,7 @@ export class Forwarding {
         throw new CodedError('net.peer_unreachable', { peer: name }, { cause })
       })
     ignoreFailures(stream).write(CALL_STREAM.header)
-    // A machine that sleeps closes no connection.
+    // Poll the peer's liveness, because a suspended machine does not close its connections.
     const stopChecks = scheduler.every(CHECK_MS, () => {
       network.want(peer, WANTED_MS)
       if (node.membership.member(peer)?.status === 'dead') stream.destroy(new Error('out of reach'))
@@ -110,7 +107,7 @@ export class Forwarding {
     this.mesh.refuseBarred(from)
     if (call.isLocal?.(...args))
       throw new CodedError('wire.unknown_type', { what: 'control call', got: call.route })
-    // Keys for a shell are commands.
+    // Sending keystrokes to a shell amounts to running commands, which requires lending to be on.
     if (call.input === BYTES && !config.remote.lends) {
       const { node = identity.nodeId } = this.known.get(taskId, 'other machine') ?? {}
       if (node === identity.nodeId) throw new CodedError('task.no_input_from_others', { taskId, node })
@@ -125,13 +122,13 @@ export class Forwarding {
       if (unasked.length === 0) throw new CodedError('task.unknown', { taskId })
       throw new CodedError('task.not_found', { typed: taskId, unasked: unaskedText(unasked) })
     }
-    // The keys for a terminal do not follow, so its reader has to learn of an interruption.
+    // Calls for terminal tasks are not retried: keystrokes would not be rerouted, so the client must see the interruption.
     if (holder.task.source !== 'note' && holder.task.terminal !== true) onFound?.()
     if (holder.peer === this.host.identity.peerId) return this.known.answer(call, args, 'mesh')
     return this.callAt(holder.peer, call, args)
   }
 
-  /** A reader that follows a task goes from the submitter to the worker and back, and gets each byte once. */
+  /** Tracks the log position, so that a follower gets each byte once while its source switches between submitter and worker. */
   private logs([id, asked, report, signal]: unknown[]): Promise<unknown> {
     const request = asked as LogRequest
     if (!request.follow) return this.once(CORE_CALLS.logs, [id, asked, report, signal])
@@ -149,7 +146,7 @@ export class Forwarding {
     })
   }
 
-  /** Repeats a call that was interrupted. A task that was never found is not waited for. */
+  /** Retries an interrupted call. Fails at once if the task was never found. */
   private async again(
     signal: AbortSignal,
     attempt: (onFound: () => void) => Promise<unknown>,

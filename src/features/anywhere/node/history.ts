@@ -1,6 +1,6 @@
 /**
- * The short records of tasks that the journal has dropped, in SQLite (ADR 0079). Nothing of it is in memory, and a node that
- * has dropped no task has no such file. No task depends on the history, so its failures are only logged.
+ * Stores summaries of tasks that the journal has dropped, in SQLite (ADR 0079). Nothing is kept in memory, and the file is created on
+ * first write. No task depends on the history, so its failures are only logged.
  */
 
 import { closeSync, existsSync, openSync, renameSync, rmSync } from 'node:fs'
@@ -10,16 +10,16 @@ import { type Clock, LIMITS, type TaskId } from '../../../base/index.ts'
 import { type TaskQuery, type TaskView, taskSchema } from '../../../node/control/index.ts'
 import { fits, merged, nameOfTask, type Page, searchTextOf, shortened, wordsOf } from '../listing.ts'
 
-/** A key is the time of submission and a serial number, so every index has the order of the list. */
+/** A key combines the submission time and a serial number, so every index is already in list order. */
 const KEYS_PER_MS = 4096
-/** Counting takes longer than adding, so the limits are checked once for this many tasks. */
+/** Counting rows is slower than inserting, so the limits are enforced only once per this many inserts. */
 const TRIM_EVERY = 500
 /** The index of trigrams cannot find shorter words. */
 const INDEXED_CHARS_MIN = 3
 /** SQLITE_CORRUPT and SQLITE_NOTADB. */
 const DAMAGED = [11, 26]
 
-/** How long a task took. The greatest value tells how far back a search for a recent end has to go. */
+/** A task's duration. Its maximum bounds how far back a search for recently ended tasks must scan. */
 const DURATION = `ended - key / ${KEYS_PER_MS}`
 
 const SCHEMA = `
@@ -51,7 +51,7 @@ export class History {
     this.init = init
   }
 
-  /** A task that is there already is replaced. */
+  /** Replaces existing tasks with the same id. */
   add(tasks: readonly TaskView[]): void {
     if (tasks.length === 0) return
     this.use(true, (database) => {
@@ -72,7 +72,7 @@ export class History {
     const since = Math.max(query.sinceUnixMs ?? 0, this.init.clock.wall() - LIMITS.historyKeptMs)
     const tasks: TaskView[] = []
     this.use(false, (database) => {
-      // Every list asks for unfinished tasks, which would read all rows to find none.
+      // Drop states that no row has. Otherwise every listing's query for unfinished tasks would scan the whole table.
       const hasState = database.prepare('SELECT 1 FROM tasks WHERE state = ? LIMIT 1')
       const states = query.states?.filter((state) => hasState.get(state) !== undefined)
       if (states?.length === 0) return
@@ -81,7 +81,7 @@ export class History {
       for (const { key = null } of withKeys(database, sql).iterate(...values)) {
         const { data: task } = taskSchema.safeParse(JSON.parse(String(view.get(key)?.['json'])))
         if (task === undefined || !fits(task, query)) continue
-        // Keys do not order the tasks of one millisecond, so all of these are read.
+        // Read all tasks of the last millisecond, because keys within one millisecond are not in list order.
         if (tasks.length > query.limit && task.createdUnixMs !== tasks.at(-1)?.createdUnixMs) break
         tasks.push(task)
       }
@@ -98,7 +98,7 @@ export class History {
     const { clock, tasksMax = LIMITS.historyTasksMax } = this.init
     const oldest = clock.wall() - LIMITS.historyKeptMs
     database.prepare('DELETE FROM tasks WHERE key < ? AND ended < ?').run(firstKeyAt(oldest), oldest)
-    // One large array must not displace all other tasks.
+    // Array members have a separate limit, so that one large array cannot evict all other tasks.
     for (const kind of ['part_of IS NULL', 'part_of IS NOT NULL']) {
       const first = `SELECT key FROM tasks WHERE ${kind} ORDER BY key DESC LIMIT 1 OFFSET ?`
       database.prepare(`DELETE FROM tasks WHERE ${kind} AND key <= (${first})`).run(tasksMax)
@@ -118,14 +118,14 @@ export class History {
       work(this.database)
     } catch (err) {
       logger.warn({ err }, 'the history of tasks cannot be used')
-      // This also rolls back.
+      // Closing also rolls back any open transaction.
       this.close()
       if (DAMAGED.includes(Number((err as { errcode?: number }).errcode) & 0xff)) archiveDataDir(path)
     }
   }
 }
 
-/** From the year 2039 on, a key does not fit into a `number`. */
+/** Reads keys as bigints, because from the year 2039 they do not fit into a `number`. */
 function withKeys(database: DatabaseSync, sql: string): StatementSync {
   const statement = database.prepare(sql)
   statement.setReadBigInts(true)
@@ -168,13 +168,13 @@ function insert(database: DatabaseSync, tasks: readonly TaskView[]): void {
   }
 }
 
-/** Narrows the rows down. `fits` decides. */
+/** Builds the SQL that preselects rows. `matchesTaskQuery` applies the exact filter. */
 function selection(query: TaskQuery, since: number, id?: TaskId): { sql: string; values: SQLInputValue[] } {
   const { states, name, idPrefix, node, partOf, members, before } = query
   const isFolded = partOf === undefined && members !== 'all'
   const indexed = isFolded ? wordsOf(query).filter((word) => [...word].length >= INDEXED_CHARS_MIN) : []
   const key = indexed.length > 0 ? 'words.rowid' : 'tasks.key'
-  // A plus keeps the planner from an index. Few tasks have a name or an id, and a scan is faster without an index.
+  // A unary `+` stops SQLite from using a column's index. The name and id indexes are more selective, and a scan is faster without one.
   const isSelective = (name ?? idPrefix ?? partOf) !== undefined
   const isScan = node !== undefined || wordsOf(query).length > 0
   const plus = isSelective || isScan ? '+' : ''
@@ -192,7 +192,7 @@ function selection(query: TaskQuery, since: number, id?: TaskId): { sql: string;
     ...wordsOf(query).map((word) => ['instr(tasks.text, ?)', word] as const),
     isFolded && [`${plus}part_of IS NULL`],
     partOf && ['part_of = ?', partOf],
-    // That index has the order of the list only for one state without members.
+    // The `by_state` index is in list order only for a single state with array members excluded.
     states && [
       `${isFolded && states.length === 1 ? plus : '+'}state IN (${states.map(() => '?').join()})`,
       ...states,

@@ -9,10 +9,10 @@ import { KnownTasks } from './known-tasks.ts'
 import { MeshTasks } from './mesh-tasks.ts'
 import { findTask } from './task-names.ts'
 
-// For benchmarks.
+// Exported for benchmarks.
 export { History } from './history.ts'
 
-/** For keepers. */
+/** The service that the keeper feature uses. */
 export interface Anywhere {
   readonly history: Pick<History, 'add' | 'get'>
   readonly forwarding: Pick<Forwarding, 'forward' | 'callAt'>

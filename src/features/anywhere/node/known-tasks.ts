@@ -1,4 +1,4 @@
-/** The tasks that this machine knows without asking, and its answers about those that are not in its journal. */
+/** The tasks that this machine knows locally, and its answers to calls about tasks outside its journal. */
 
 import { CodedError, type TaskId } from '../../../base/index.ts'
 import {
@@ -15,7 +15,7 @@ import { bareDetail, merged, type Page, pageOf } from '../listing.ts'
 import { AtWorker } from './at-worker.ts'
 import type { History } from './history.ts'
 
-/** `mesh`: this machine's own part of a list of all machines. */
+/** Who is asking. `mesh` means this machine, collecting its own part of a mesh-wide listing. */
 type Asker = 'here' | 'mesh' | 'other machine'
 
 export class KnownTasks {
@@ -51,7 +51,7 @@ export class KnownTasks {
     return handed.find((task) => task.taskId === id && this.isShown(task, asker))
   }
 
-  /** Answers with what this machine has, and asks no other. */
+  /** Answers from local data only. */
   async answer(call: Call, args: unknown[], asker: Asker): Promise<unknown> {
     const id = args[0] as TaskId
     const task = this.get(id, asker)
@@ -77,7 +77,7 @@ export class KnownTasks {
     }
   }
 
-  /** The setting is about the tasks that were typed here. */
+  /** `hasPrivateTasks` hides only tasks that originated on this machine. */
   private isShown({ typedOn }: TaskView, asker: Asker): boolean {
     const { config, identity } = this.host
     const isOfAnother = typedOn !== undefined && typedOn !== identity.nodeId

@@ -1,4 +1,4 @@
-/** Asks all machines for their tasks, and answers them. */
+/** Queries all machines for their tasks, and answers their queries. */
 
 import { z } from 'zod'
 import {
@@ -55,7 +55,7 @@ export class MeshTasks {
     this.known = known
   }
 
-  /** Call this when the journals are read. */
+  /** Call this after the journals have been loaded. */
   start(): void {
     const { node, config } = this.host
     node.rpc.handle(LIST, (query, from) => {
@@ -97,7 +97,7 @@ export class MeshTasks {
       next,
       tasks: tasks
         .map((task) => ({ ...task, submitter: task.submitter ?? from }))
-        // A worker lists only what no submitter can.
+        // Use a worker's entry only if the task's submitter did not answer.
         .filter(({ source, submitter }) => source !== 'worker' || !pages.has(submitter)),
     }))
     return { ...merged(told, query.limit), unasked: [...unasked, ...hidden] }

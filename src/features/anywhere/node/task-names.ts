@@ -1,4 +1,4 @@
-/** Finds the task that a person means with `last`, a name, or the beginning of an id. */
+/** Resolves `last`, a name or an id prefix to a task. */
 
 import { CodedError, type TaskId } from '../../../base/index.ts'
 import {
@@ -20,7 +20,7 @@ interface NameSources {
   readonly mesh: boolean
   search(query: TaskQuery): Promise<TaskPage>
   own(id: TaskId): TaskView | undefined
-  /** False for tasks that no person has typed, and for commands inside other tasks. */
+  /** Whether a user started the task on this machine. False for automatic tasks and for commands inside other tasks. */
   isTyped(task: TaskView): boolean
 }
 
@@ -40,16 +40,16 @@ export async function findTask(sources: NameSources, { typed, ends }: TaskNameRe
   if (isNumber) {
     const [page, all, named] = await Promise.all([
       search({ idPrefix: typed }),
-      // A random id can be as short as the beginning of another one, also that of a member.
+      // Also search array members, because a short number may be the full random id of one.
       search({ idPrefix: typed, members: 'all' }),
       search({ name: typed, limit: 1 }),
     ])
     const whole = [...page.tasks, ...all.tasks].filter(({ taskId }) => taskId === typed).slice(0, 1)
-    // A whole name comes before the beginning of an id.
+    // An exact name match takes precedence over an id prefix.
     if (whole.length > 0 || (page.tasks.length > 0 && named.tasks.length === 0))
       return onlyOne(typed, whole.length > 0 ? { ...page, tasks: whole } : page)
   }
-  // Members have names such as `sweep[3]`.
+  // Array members have names such as `sweep[3]`.
   const named =
     typed === 'last' ? {} : ({ name: typed, members: typed.endsWith(']') ? 'all' : 'folded' } as const)
   const unfinished = ends ? await search({ ...named, states: UNFINISHED }) : undefined

@@ -31,7 +31,7 @@ export function addArtifacts(cli: Cli, program: Command): void {
     .option('--add <file>', 'keep a file of this machine with the task')
 }
 
-/** A node that was not restarted after an update sends no content, and has only artifacts on this machine. */
+/** Falls back to the local file for an older node (not restarted since an update), which cannot send content and has only local artifacts. */
 const contentOf = (cli: Cli, id: TaskId, view: ArtifactsView, name: string): Promise<Buffer> =>
   fetchArtifact(cli.clientOf(ARTIFACT_CALLS), id, name).catch((thrown: unknown) => {
     if (toCodedError(thrown).code !== 'wire.unknown_type') throw thrown

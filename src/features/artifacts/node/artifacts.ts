@@ -1,4 +1,4 @@
-/** Connects the folders of running commands at a worker with the artifacts that their submitter keeps (ADR 0060). */
+/** Transfers artifacts from the folders of running commands on a worker to the submitter's store (ADR 0060). */
 
 import { realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'

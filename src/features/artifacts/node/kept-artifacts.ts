@@ -8,14 +8,14 @@ import type { Piece } from './piece.ts'
 interface TaskArtifacts {
   readonly files: Map<string, ArtifactView>
   bytes: number
-  /** The piece that must come next. */
+  /** Identifies the next expected piece, by offset, size and name. */
   next: string | undefined
 }
 
 const ARRIVING = '.arriving'
 const REFUSAL = '.refusal'
 
-/** Another machine chooses the name. As one file name without a leading dot, it can reach neither another folder nor our own files. */
+/** Escapes slashes and a leading dot, so that a name from another machine cannot escape the folder or overwrite internal files. */
 const fileNameOf = (name: string): string =>
   name.replace(/^\.|[%/\0]/g, (sign) => `%${sign.charCodeAt(0).toString(16).padStart(2, '0')}`)
 const nameOf = (fileName: string): string => fileName.replace(/%(?:2e|25|2f|00)/g, decodeURIComponent)
@@ -23,7 +23,7 @@ const nameOf = (fileName: string): string => fileName.replace(/%(?:2e|25|2f|00)/
 export class KeptArtifacts {
   private readonly folder: string
   private readonly knownTasks: () => ReadonlySet<string>
-  /** Read at the first use. The task that wrote longest ago comes first. */
+  /** Loaded on first use. Ordered from least to most recently written. */
   private tasks: Map<string, TaskArtifacts> | undefined
   private lastWork: Promise<unknown> = Promise.resolve()
 

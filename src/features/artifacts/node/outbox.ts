@@ -1,6 +1,6 @@
 /**
- * The folders `$POPULI_ARTIFACTS` of the commands that run here. Every two seconds, new and changed files go to the submitter. A folder
- * stays until its command has ended and the submitter has everything, and its name is all that a restarted node needs to go on.
+ * The `$POPULI_ARTIFACTS` folders of commands on this worker. New and changed files are sent to the submitter every two seconds. A folder
+ * is kept until its command has ended and everything is delivered. Its name is all that a restarted node needs to resume.
  */
 
 import { constants, lstatSync, mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
@@ -34,7 +34,7 @@ interface Box {
   readonly execution: ExecutionId
   readonly submitter: PeerId
   readonly path: string
-  /** For each file, the version that needs no more sending. */
+  /** The version of each file that was delivered or permanently refused. */
   sent: ReadonlyMap<string, string>
   isEnded: boolean
   delivery: Promise<boolean> | undefined
@@ -46,7 +46,7 @@ const FOLDER_MODE = 0o700
 export class Outbox {
   private readonly init: OutboxInit
   private readonly boxes = new Map<string, Box>()
-  /** Empty folders of ended commands, until the next poll. Renaming one costs a fraction of deleting it and making another. */
+  /** Empty folders of ended commands, kept for reuse until the next poll. Renaming is much cheaper than deleting and recreating. */
   private readonly spares: string[] = []
   private stopPolling: StopTimer | undefined
   private isStopped = false
@@ -91,7 +91,7 @@ export class Outbox {
   }
 
   private takeSpare(path: string): boolean {
-    // A task without a lease begins again under the same name, and its folder must not stay a spare.
+    // Prefer a spare that has this path: a task without a lease restarts under the same execution id, and its folder must not remain a spare.
     const [spare] = this.spares.splice(Math.max(0, this.spares.indexOf(path)), 1)
     try {
       if (spare !== undefined) renameSync(spare, path)
@@ -106,7 +106,7 @@ export class Outbox {
       try {
         rmdirSync(path)
       } catch {
-        // The next start of the node finds the folder.
+        // The folder is cleaned up at the node's next start.
       }
     }
   }
@@ -119,7 +119,7 @@ export class Outbox {
     return this.deliver(box)
   }
 
-  /** The files in the folder of an execution, for admins while its submitter is away. */
+  /** Lists an execution's artifacts on the worker, for admins while the submitter is unreachable. */
   async list(execution: ExecutionId): Promise<readonly ArtifactView[]> {
     const box = this.boxes.get(execution)
     if (box === undefined) return []
@@ -169,7 +169,7 @@ export class Outbox {
       if (clock.wall() - mtimeMs < LIMITS.artifactsWaitMsMax) return false
       lost(submitter, execution)
     }
-    // A task without a lease begins again under the same name.
+    // Keep the folder if it is in use again: a task without a lease restarts under the same execution id.
     if (this.boxes.get(execution) !== box) return isDelivered
     this.boxes.delete(execution)
     await rm(path, { recursive: true, force: true }).catch((err: unknown) =>
@@ -205,7 +205,7 @@ function isUntouched(path: string): boolean {
   }
 }
 
-/** Plain files, without hidden ones. The search ends one file above the limit, which the submitter then refuses and reports. */
+/** The versions of all regular, non-hidden files. Stops one file past the limit, so that the submitter refuses it and reports the excess. */
 async function versionsIn(root: string): Promise<ReadonlyMap<string, string>> {
   const versions = new Map<string, string>()
   const folders = ['']

@@ -15,10 +15,10 @@ export const pieceSchema = z.object({
 export type Piece = Omit<z.infer<typeof pieceSchema>, 'execution'>
 
 /**
- * Reads a file at once, because a task may write it again during the transfer. A file above the limit is not read, and gives one empty piece
- * with its size, which the receiver refuses.
- * @param within the file must lie in this folder, in which a running command may replace a folder with a link.
- * @throws the error of the system, also for a symbolic link.
+ * Reads the whole file up front, because the task may rewrite it during the transfer. An oversized file is not read; it yields one empty
+ * piece with its size, which the receiver refuses.
+ * @param within the folder that must contain the file, checked because a running command may swap a subfolder for a symlink.
+ * @throws the system error, including for a symbolic link.
  */
 export async function piecesOf(path: string, name: string, within?: string): Promise<readonly Piece[]> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)

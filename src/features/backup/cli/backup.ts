@@ -34,7 +34,7 @@ export function addBackup(cli: Cli, program: Command): void {
       'pass show mesh | populi backup mesh.backup --passphrase-file -',
     ],
     run: async ({ passphraseFile }, [file = '']) => {
-      // A stopped node is reported before the person types anything.
+      // Call the node first, so that a stopped node is reported before the passphrase prompt.
       const [{ writeBackup }] = await Promise.all([import('../file/index.ts'), cli.client.orders()])
       const summary = await writeBackup(absolutePath(cli.io, file), {
         dataDir: cli.dataDir,

@@ -1,4 +1,4 @@
-/** The passphrase of a backup. It is never an argument, because every user of the machine can see those. */
+/** Reads a backup's passphrase. It is never a command-line argument, which every user of the machine could see. */
 
 import { createReadStream } from 'node:fs'
 import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
@@ -10,7 +10,7 @@ const refusal = (flaw: string): CodedError => new CodedError('backup.passphrase'
 const tooLong = (): CodedError => refusal(`is longer than ${LIMITS.passphraseBytesMax} bytes`)
 
 /**
- * @param file its first line is the passphrase. Without one, the person at the terminal is asked.
+ * @param file a file whose first line is the passphrase. If omitted, the user is prompted.
  * @throws CodedError `backup.passphrase`, `input.not_text`, `operation.cancelled`
  */
 export async function passphraseFor(
@@ -31,7 +31,7 @@ export async function passphraseFor(
   return first
 }
 
-/** The file can be a pipe, as in `<(pass show mesh)`. Errors leave its name out, because that may be the passphrase itself. */
+/** The file can be a pipe, as in `<(pass show mesh)`. Errors omit the file name, in case the user passed the passphrase itself. */
 async function firstLine({ io }: Cli, file: string | undefined): Promise<string> {
   if (file === undefined) throw refusal('is missing')
   const chunks = file === '-' ? io.stdin : createReadStream(absolutePath(io, file))

@@ -1,4 +1,4 @@
-/** Writes and reads the file of a backup. The command does this itself, so that the passphrase never reaches the node. */
+/** Writes and reads backup files. This runs in the CLI process, so that the passphrase never reaches the node. */
 import { existsSync } from 'node:fs'
 import { open, readFile, realpath, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -23,12 +23,12 @@ export interface Backup {
 
 interface NewBackup {
   readonly dataDir: string
-  /** Answers the control call `backup`. */
+  /** Fetches the mesh state with the `backup` control call. */
   readonly copy: () => Promise<Uint8Array>
   readonly passphrase: () => Promise<string>
 }
 
-/** Replaces an earlier backup in one step, and no other file. @throws CodedError `input.invalid`, `store.*` */
+/** Writes the backup atomically. May overwrite an earlier backup, but no other data. @throws CodedError `input.invalid`, `store.*` */
 export async function writeBackup(path: string, init: NewBackup): Promise<BackupSummary> {
   const target = await targetOf(path)
   const files = await filesIn(init.dataDir)
@@ -58,7 +58,7 @@ export async function readBackup(path: string, passphrase: () => Promise<string>
   return { mesh, files: contents.files, summary: summaryOf(path, mesh) }
 }
 
-/** The file itself where `path` is a link to it. An empty file, such as one of `mktemp`, may be replaced as well. */
+/** Resolves symlinks in `path`. An existing file must be a backup or empty, such as one from `mktemp`. */
 async function targetOf(path: string): Promise<string> {
   if (!existsSync(dirname(path))) throw invalidFile(path, 'a file in a folder that exists')
   if (!existsSync(path)) return path

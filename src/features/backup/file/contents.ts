@@ -5,7 +5,7 @@ import { z } from 'zod'
 import { bytesSchema, encode } from '../../../base/index.ts'
 import { nodeIdField, peerIdField, scopeIdField, unixMsField } from '../../../node/control/index.ts'
 
-/** A folder belongs to a mesh as soon as it has the last of these files. */
+/** Order matters: a data directory counts as set up as soon as the last of these files exists. */
 export const FILES = [
   'populi.toml',
   'switches.json',
@@ -23,7 +23,7 @@ const machineSchema = z.object({
 })
 export type Machine = z.output<typeof machineSchema>
 
-/** The part that the running node gives. It contains no key of the machine. */
+/** The part of a backup that the running node supplies. It contains none of the machine's keys. */
 export const meshCopySchema = z.object({
   scopeId: scopeIdField,
   rootPublicKey: bytesSchema,
@@ -32,7 +32,7 @@ export const meshCopySchema = z.object({
   others: z.array(machineSchema),
   term: z.int().nonnegative(),
   index: z.int().nonnegative(),
-  /** The longest time to live of a lease that the node asked for or knew. */
+  /** The longest lease TTL, among the configured value and all current leases. */
   ttlMs: z.number().positive(),
   /** The rows of the replicated state, under `table/key`. */
   records: z.array(z.tuple([z.string(), bytesSchema]).readonly()).readonly(),

@@ -17,12 +17,12 @@ const NONCE_AT = SALT_AT + 16
 export const HEAD_BYTES = NONCE_AT + 12
 const TAG_BYTES = 16
 const HASH_BYTES = 32
-/** Each guess takes 128 MiB, which a small machine can still spare. */
+/** Each passphrase attempt needs 128 MiB of memory, which even a small machine can spare. */
 const COST = { N: 2 ** 17, r: 8, p: 1, maxmem: 2 ** 28 }
 
 export const isBackup = (bytes: Uint8Array): boolean => MARK.equals(bytes.subarray(0, MARK.length))
 
-/** @param contents are collected while the key is computed. */
+/** @param contents a promise, so that collecting the contents overlaps with key derivation. */
 export async function seal(contents: Promise<Uint8Array>, passphrase: string): Promise<Buffer> {
   const head = Buffer.concat([MARK, Buffer.of(FORMAT), randomBytes(HEAD_BYTES - SALT_AT)])
   const [key, plain] = await Promise.all([keyOf(passphrase, head), contents])
@@ -31,10 +31,7 @@ export async function seal(contents: Promise<Uint8Array>, passphrase: string): P
   return Buffer.concat([body, hashOf(body)])
 }
 
-/**
- * @param passphrase is asked for only if the file is whole.
- * @throws CodedError `backup.damaged`, `backup.too_new`, `backup.wrong_passphrase`
- */
+/** @param passphrase called only if the file is intact. @throws CodedError `backup.damaged`, `backup.too_new`, `backup.wrong_passphrase` */
 export async function unseal(
   path: string,
   bytes: Buffer,

@@ -1,6 +1,6 @@
 /**
- * Brings the machine of a backup back in an empty data directory. Its log begins like that of a takeover (ADR 0050), so
- * tokens rise, the others follow, and leases that the backup lacks are waited for.
+ * Restores a backed-up machine into an empty data directory. Its Raft log starts as after a takeover (ADR 0050), so fencing tokens keep
+ * rising, the other nodes follow it, and it waits for leases missing from the backup to expire.
  */
 
 import { existsSync } from 'node:fs'
@@ -48,7 +48,7 @@ import { findSurvivors } from './survivors.ts'
 
 /** The effect of a restore on the other machines, by name. */
 export interface RestorePlan {
-  /** The other voters. They could otherwise come back and form a majority of their own. */
+  /** The other voters, which are expelled so that they cannot return and form their own majority. */
   readonly expelled: readonly string[]
   readonly answering: readonly string[]
   readonly silent: readonly string[]
@@ -56,7 +56,7 @@ export interface RestorePlan {
   readonly newer: readonly string[]
   /** Schedules that were written on the expelled machines. */
   readonly stoppedSchedules: readonly string[]
-  /** How long after the start of the node schedules and tasks that were running have to wait. */
+  /** How long schedules and previously running tasks must wait after the node starts. */
   readonly waitMs: number
 }
 
@@ -68,7 +68,7 @@ export interface PreparedRestore {
 
 const clock = new SystemClock()
 
-/** Changes nothing. @throws CodedError `backup.*` */
+/** Validates and plans the restore without changing anything. @throws CodedError `backup.*` */
 export async function prepareRestore(dataDir: string, backup: Backup): Promise<PreparedRestore> {
   const { mesh, summary } = backup
   checkFolder(dataDir, { command: 'restore', isMaking: true })
@@ -110,7 +110,7 @@ function refuseUsed(dataDir: string): void {
   if (used.some(existsSync)) throw new CodedError('backup.folder_used', { path: dataDir })
 }
 
-/** The draft is inside the data directory, because that may be a mount point. */
+/** Stages the files inside the data directory, because it may be a mount point and renames cannot cross file systems. */
 async function restore(
   dataDir: string,
   backup: Backup,
@@ -172,7 +172,7 @@ async function fillStores(
       keepGeneration(meta, generationAfterLoss(clock)),
       saveAddresses(meta, new Map(mesh.others.map(({ peer, addresses }) => [peer, addresses]))),
       saveOrders(meta, [...mesh.orders, ...expulsions(identity, mesh, now)]),
-      // They may have been used since the backup.
+      // Invalidate all invites, because they may have been used since the backup.
       saveEndedInvites(
         meta,
         machine.invites().map(({ inviteId }) => inviteId),

@@ -18,7 +18,7 @@ import type { Backup } from '../file/backup-file.ts'
 import type { Machine, MeshCopy } from '../file/contents.ts'
 
 interface Survivors {
-  /** Machines of the backup that run. None of them is an admin. */
+  /** Machines in the backup that are still running. None of them is an admin. */
   readonly answering: readonly Machine[]
   /** Machines that joined after the backup, as far as the answering ones know. */
   readonly newer: readonly Machine[]
@@ -29,13 +29,13 @@ export async function findSurvivors(backup: Backup): Promise<Survivors> {
   const { mesh } = backup
   const answering = await withoutAdmins(mesh, [mesh.self, ...mesh.others])
   if (answering.length === 0) return { answering, newer: [] }
-  // The key of the backup is used only now, because it would take the connections of a machine that still runs.
+  // Connect with the backup's key only after this check, or it could take over the connections of the still-running original.
   const { newer, located } = await askSurvivors(backup, answering)
   await withoutAdmins(mesh, located)
   return { answering, newer }
 }
 
-/** The machines that answer. An admin among them has a newer state than the backup, and may be a voter. */
+/** Returns the machines that answer. Throws if one is an admin, because it has newer state than the backup and may be a voter. */
 async function withoutAdmins(
   { scopeId, self }: MeshCopy,
   machines: readonly Machine[],
@@ -48,7 +48,7 @@ async function withoutAdmins(
   return answering
 }
 
-/** Workers and submitters know the machines that joined since the backup, and where the admins are today. */
+/** Asks surviving workers and submitters for machines that joined after the backup, and for the admins' current addresses. */
 async function askSurvivors(
   { mesh, files }: Backup,
   witnesses: readonly Machine[],

@@ -31,7 +31,7 @@ interface Options {
 }
 
 const LINK_OPTIONS = ['link', 'on', 'via', 'may', 'port']
-/** A phone is easily lost, and commands and output can contain secrets. */
+/** The default rights for other devices exclude commands and output, which can contain secrets, because a phone is easily lost. */
 const COMPANION_RIGHTS = 'see,artifacts,stop'
 
 export function addDashboard(cli: Cli, program: Command): void {
@@ -81,7 +81,7 @@ async function open(cli: Cli, { link, on, via, may, port }: Options): Promise<vo
   }
   const hasDesktop = Boolean(io.env['DISPLAY'] || io.env['WAYLAND_DISPLAY'])
   if (isForHere && hasDesktop && link !== true && !cli.json) {
-    // Every account can read the arguments of a process, so this link works for our account only.
+    // Restrict the link to this account, because every user can read it in the browser's process arguments.
     const made = await client.pageLink({ ...request, account: io.account })
     if (await io.openInBrowser(made.link))
       return io.stdout.write(`${made.url} is open in your browser. You can bookmark it.\n`)
@@ -101,7 +101,7 @@ function advice({ port }: PageLinkView, { on, via }: PageLinkRequest): string {
     : `${once}Your proxy must lead to http://127.0.0.1:${port}.\n`
 }
 
-/** The colours are set, because many cameras do not read a code whose light and dark are swapped. */
+/** Renders a QR code with explicit colours, because many cameras cannot read an inverted one. */
 async function codeToScan(link: string): Promise<string> {
   const { renderUnicodeCompact } = await import('uqr')
   const lines = renderUnicodeCompact(link, { border: 2 }).split('\n')

@@ -1,13 +1,12 @@
-/** Keeps other web pages out. Any page that a person visits can send requests to loopback, but it cannot forge these headers. */
+/** Blocks cross-site requests. Any web page can send requests to loopback, but it cannot forge the headers checked here. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { CodedError } from '../../../base/index.ts'
 
 const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '[::1]']
 
 /**
- * A foreign domain can be pointed at this machine (DNS rebinding), and then its name is in `Host`. The port does not count, because a
- * tunnel may change it.
- * @param origins the addresses of the page besides loopback.
+ * Checks the `Host` header to prevent DNS rebinding. The port is ignored, because a tunnel may change it.
+ * @param origins the dashboard's origins besides loopback.
  * @throws CodedError `page.foreign_name`
  */
 export function checkName({ host = '' }: IncomingHttpHeaders, origins: readonly string[]): void {
@@ -16,7 +15,7 @@ export function checkName({ host = '' }: IncomingHttpHeaders, origins: readonly 
   if (!isOwn) throw new CodedError('page.foreign_name')
 }
 
-/** A program that is no browser sends neither header, and needs a key like a browser. @throws CodedError `page.foreign_page` */
+/** Checks `Origin` and `Sec-Fetch-Site`. Non-browser clients send neither and pass, but still need a key. @throws CodedError `page.foreign_page` */
 export function checkSender(headers: IncomingHttpHeaders, origins: readonly string[]): void {
   const { origin, host, 'sec-fetch-site': site = 'same-origin' } = headers
   const isOwn = origin === undefined || origin === `http://${host}` || origins.includes(origin)

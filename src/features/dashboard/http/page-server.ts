@@ -26,7 +26,7 @@ interface PageServerInit {
   readonly files: ReadonlyMap<string, Content>
   /** The addresses of the page besides loopback. */
   readonly origins: () => readonly string[]
-  /** @throws CodedError, which the browser gets. */
+  /** @throws CodedError, which is sent to the browser. */
   readonly answer: (request: PageRequest) => Promise<object>
   readonly logger: Logger
 }
@@ -92,7 +92,7 @@ export class PageServer {
       ...PROTECTING_HEADERS,
       'content-type': `${type}; charset=utf-8`,
       'content-length': sent.length,
-      // A phone that changes its network would try each kept connection, and wait for each in vain.
+      // No keep-alive: after changing networks, a phone would time out on each stale connection.
       connection: 'close',
       ...(isCompressed && { 'content-encoding': 'gzip' }),
     })
@@ -111,7 +111,7 @@ export class PageServer {
     checkSender(headers, origins)
     const body = await this.bodyOf(request)
     this.connections.busy(socket)
-    // A proxy in front of the page may use `Authorization` for a login of its own.
+    // The key has its own header, because a reverse proxy may use `Authorization` for its login.
     const key = String(headers['x-populi-key'] ?? '')
     const userAgent = headers['user-agent'] ?? ''
     return json(await this.init.answer({ call: path.slice(CALLS.length), body, key, userAgent, socket }))

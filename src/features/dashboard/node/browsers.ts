@@ -1,6 +1,6 @@
 /**
- * The browsers that may use the page. A link carries a code, which a browser trades once for a key. The node keeps only hashes of both,
- * so a copy of its disk opens no page.
+ * The browsers that may use the dashboard. A sign-in link has a one-time code, which the browser exchanges for a key. The node stores
+ * only hashes of both, so a copy of its disk grants no access.
  */
 
 import { hash, randomBytes } from 'node:crypto'
@@ -13,7 +13,7 @@ import { type BrowserView, browserSchema, PAGE_RIGHTS, type PageLinkRequest, typ
 
 const META_KEY = 'page'
 const USUAL_PORT = 9848
-/** An open page asks every two seconds, which is too often for the disk. */
+/** Throttles saving the last-used time, because an open page polls every two seconds. */
 const USE_SAVED_EVERY_MS = 3_600_000
 
 const savedSchema = z.object({
@@ -62,7 +62,7 @@ export class Browsers {
     }
   }
 
-  /** The port of the last link. A browser keeps its key for one port only, so the page comes back there. */
+  /** The port of the most recent link. The dashboard reuses it, because a browser stores its key per port. */
   get port(): number {
     return this.saved.port
   }
@@ -71,7 +71,7 @@ export class Browsers {
     return this.saved.browsers.map(({ keyHash: _, ...browser }) => browser)
   }
 
-  /** The ways by which browsers that are signed in or have a link reach the page. */
+  /** The interfaces and proxies used by signed-in browsers and pending links. */
   ways(): readonly PageWay[] {
     return [...this.saved.browsers, ...this.openCodes()]
   }
@@ -84,7 +84,7 @@ export class Browsers {
     return code
   }
 
-  /** @returns the key, when it is on disk. @throws CodedError `page.link_used`, `page.other_account` */
+  /** @returns the browser's key, once the sign-in is saved to disk. @throws CodedError `page.link_used`, `page.other_account` */
   async signIn(visitor: Visitor): Promise<string> {
     const wanted = hashOf(visitor.code)
     const code = this.openCodes().find(({ codeHash }) => codeHash === wanted)
@@ -121,7 +121,7 @@ export class Browsers {
     return browser
   }
 
-  /** `all` also ends the links that were not opened yet. @throws CodedError `input.invalid` */
+  /** `all` also revokes unused links. @throws CodedError `input.invalid` */
   async signOut(which: number | 'all'): Promise<void> {
     const { browsers } = this.saved
     if (which === 'all') this.codes = []
@@ -148,11 +148,11 @@ export class Browsers {
   }
 }
 
-/** Each browser also names those further down, so the order matters. */
+/** Order matters, because a browser's user agent also names browsers later in this list. */
 const PROGRAMS = { Edge: /Edg\w*\//, Firefox: /Firefox|FxiOS/, Chrome: /Chrome|CriOS/, Safari: /Safari/ }
 const SYSTEMS = ['Android', 'iPhone', 'iPad', 'Windows', 'Mac', 'Linux']
 
-/** Such as `Firefox on Android`. The name is made of our own words, because the header can contain anything. */
+/** Such as `Firefox on Android`. Built only from fixed strings, because the header is untrusted. */
 export function browserName(userAgent: string): string {
   const [program = 'a browser'] = Object.entries(PROGRAMS).find(([, sign]) => sign.test(userAgent)) ?? []
   const system = SYSTEMS.find((name) => userAgent.includes(name))

@@ -1,6 +1,6 @@
 /**
- * Opens the port of the page, and keeps it open where a browser is signed in or has a link. A node whose owner never typed
- * `populi dashboard` has no such port (ADR 0057).
+ * Keeps the dashboard's port open on the interfaces that signed-in browsers or pending links use. No port is opened until the owner runs
+ * `populi dashboard` (ADR 0057).
  */
 
 import { isIPv6 } from 'node:net'
@@ -39,7 +39,7 @@ interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger
 
 const LOOPBACK = '127.0.0.1'
 const FILES = new URL('dist/page/', PACKAGE_URL)
-/** A timer may fire a little before the clock says that a link has ended. */
+/** Adds a margin, because a timer may fire slightly before the link has expired by the clock. */
 const LINK_ENDED_MS = LIMITS.pageCodeMsMax + 1000
 
 const signInSchema = z.object({ code: z.string() })
@@ -57,7 +57,7 @@ export class Dashboard {
     this.browsers = new Browsers(init.stores.meta, init.clock, init.logger)
   }
 
-  /** Never rejects, because a node must start without its page, too. */
+  /** Never rejects, because a dashboard failure must not keep the node from starting. */
   async start(): Promise<void> {
     if (this.browsers.list().length === 0) return
     await this.inTurn(() => this.listen(undefined)).catch(this.warn)
@@ -106,12 +106,12 @@ export class Dashboard {
       return answerCall(call, { control, rights, clock, events, browser, self: identity.nodeId, body })
     await this.browsers.signOut(browser.id)
     audit.record({ who, action: 'page.sign_out', subject: `${browser.id}` })
-    // The answer has to leave before its listener closes.
+    // Deferred, so that the response is sent before its listener closes.
     this.init.scheduler.after(0, () => void this.tidy())
     return {}
   }
 
-  /** Listens on loopback. A port that the owner has not asked for this time gives way to a free one. */
+  /** Listens on loopback. Falls back to any free port, unless a port was explicitly requested. */
   private async listen(asked: number | undefined): Promise<number> {
     if (this.open !== undefined && (asked ?? this.open.port) === this.open.port) return this.open.port
     const server = this.open?.server ?? (await this.createServer())
@@ -139,7 +139,7 @@ export class Dashboard {
     return server
   }
 
-  /** The names by which browsers on an overlay know this machine. No foreign site can have one of them. */
+  /** This machine's host names on an overlay network. They are safe to allow, because no external site can use them. */
   private ownNames(hosts: readonly string[]): readonly string[] {
     if (hosts.every((host) => host === LOOPBACK)) return []
     const { dnsName = '' } = this.init.search?.tailnet?.self ?? {}
@@ -148,7 +148,7 @@ export class Dashboard {
       .filter((name) => /^[a-z][a-z\d.-]*$/.test(name) && URL.canParse(`http://${name}`))
   }
 
-  /** Listens on the interfaces over which browsers come, and on no others. */
+  /** Listens on exactly those overlay interfaces that signed-in browsers or pending links use. */
   private async followOverlays(): Promise<void> {
     if (this.open === undefined) return
     const { server, port } = this.open

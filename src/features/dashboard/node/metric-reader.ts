@@ -1,11 +1,11 @@
-/** Finds the metrics of a training in lines of output, CSV or JSON Lines, and turns each into a curve. */
+/** Extracts training metrics from task output, CSV or JSON Lines, and turns each into a curve. */
 
 import { LIMITS } from '../../../base/index.ts'
 import type { Curve } from '../spec.ts'
 
 type Row = readonly (readonly [name: string, value: number])[]
 
-/** The names that count the progress, the finest first. */
+/** Names that can serve as the x axis, finest granularity first. */
 const AXES = ['step', 'global_step', 'steps', 'iteration', 'iter', 'epoch']
 const NOT_FINITE = '(?:nan|inf|infinity)'
 const NUMBER = String.raw`[-+]?(?:${NOT_FINITE}\b|(?:(?:[1-9]\d{0,2}(?:,\d{3})+(?!\d)|\d+)\.?\d*|\.\d+)(?:e[-+]?\d+)?)`
@@ -20,7 +20,7 @@ interface Samples {
   readonly axis: string | undefined
   readonly steps: number[]
   readonly values: number[]
-  /** Where the NaNs began, if no number has followed them. */
+  /** Where the trailing run of non-finite values began, if there is one. */
   nanSince?: string | undefined
 }
 
@@ -52,7 +52,7 @@ export class MetricReader {
     }
   }
 
-  /** A single value is no curve, unless the training has diverged. */
+  /** Omits metrics with fewer than two values, unless the training has diverged. */
   curves(): ReadonlyMap<string, Curve> {
     return new Map(
       [...this.metrics].flatMap(([name, samples]) =>
@@ -82,7 +82,7 @@ const printedRow = (line: string): Row =>
 
 function jsonRow(line: string): Row {
   try {
-    // Python writes these words, which JSON does not have.
+    // Python writes `NaN` and `Infinity`, which are not valid JSON.
     return Object.entries(JSON.parse(line.replace(/(?<=: ?)(?:NaN|-?Infinity)\b/g, '1e999'))).filter(
       (pair): pair is [string, number] => typeof pair[1] === 'number',
     )
@@ -91,7 +91,7 @@ function jsonRow(line: string): Row {
   }
 }
 
-/** Samples are counted if their steps are missing or begin again. Neighbours are averaged until the curve has few enough points. */
+/** Uses the sample index as x if steps are missing or restart. Averages neighbouring samples to stay within the point limit. */
 function curveOf({ axis, steps, values, nanSince }: Samples): Curve {
   const rises = steps.every((step, at) => step >= (steps[at - 1] ?? step)) && steps[0] !== steps.at(-1)
   const xs = rises ? steps : values.map((_, at) => at + 1)

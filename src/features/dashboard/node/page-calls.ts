@@ -98,7 +98,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
   models: async (asked) => modelsSummary(await allowed(asked, 'models').models({})),
   tasks: async (asked) => {
     const { text, ...query } = fromJson(listSchema, asked.body, 'request')
-    // A search in commands would tell what they contain.
+    // Without the `output` right, search only names, because search hits would reveal the content of commands.
     const seesCommands = asked.browser.may.includes('output')
     const { tasks, ...page } = await allowed(asked, 'searchTasks').searchTasks({
       ...query,
@@ -160,7 +160,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
   'stop-lending': async (asked) => allowed(asked, 'lend').lend({ on: false }),
 }
 
-/** Tasks and leases are so many that they would hide what happened to the machine itself. */
+/** Task and lease events are excluded, because they would drown out the machine's own events. */
 const MACHINE_EVENTS = ['node', 'member', 'link', 'admin', 'gpu'] as const
 
 /** @throws CodedError `page.unknown_path`, `page.no_right`, `wire.malformed`, `role.not_allowed`, and the errors of the call. */

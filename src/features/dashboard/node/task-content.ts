@@ -1,4 +1,4 @@
-/** The parts of an opened task that need the right `output`. */
+/** The task details that require the `output` right. */
 
 import { sizeText, toCodedError } from '../../../base/index.ts'
 import { capital, homeRemarks, sentencesOf, staysText } from '../../../cli/render/index.ts'

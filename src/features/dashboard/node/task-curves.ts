@@ -46,7 +46,7 @@ export async function curvesOf(
 
 type Named = Pick<ListedTask, 'taskId' | 'name'> & { readonly failure?: string }
 
-/** The task, or its newest members, the oldest of them first. */
+/** Returns the task itself or, for an array or group, its most recent members in chronological order. */
 async function find(
   { control, self, mesh }: Sources,
   taskId: TaskId,
@@ -69,7 +69,7 @@ async function find(
   }
 }
 
-/** Never rejects, so that one task whose machine is away does not hide the curves of the others. */
+/** Never rejects, so that one unreachable machine does not hide the other tasks' curves. */
 async function readTask(
   sources: Sources,
   { taskId, name, failure }: Named,
@@ -107,7 +107,7 @@ async function fromArtifacts({ control }: Sources, id: TaskId): Promise<Curves> 
         new AbortController().signal,
       ),
     )
-    // A table of predictions or of data has numbers too.
+    // Skip tables without a loss or step column, because predictions and data sets also contain numbers.
     const isTraining = [...found].some(([metric, { axis }]) => metric.includes('loss') || axis !== 'sample')
     if (isTraining)
       for (const [metric, curve] of found)

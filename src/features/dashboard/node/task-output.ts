@@ -72,7 +72,7 @@ export async function searchOutput(
   return { lines, count }
 }
 
-/** Passes on each line without colours. Each state of a progress bar is a line, and a very long line is passed in parts. */
+/** Splits output into lines and strips colours. Each progress bar update counts as a line, and very long lines are split. */
 export class LineSplitter {
   private readonly decoder = new TextDecoder()
   private readonly take: (line: string) => void

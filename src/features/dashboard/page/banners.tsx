@@ -7,7 +7,7 @@ import type { Failure } from './calls.ts'
 import { linkTo } from './live.ts'
 import { Sentence } from './parts.tsx'
 
-/** More of them would push the machines off the screen. */
+/** More banners would push the machines off the screen. */
 const UNFOLDED_MAX = 3
 
 export function Banners({ banners }: { banners: readonly BannerView[] }): VNode | null {

@@ -2,7 +2,7 @@
 import type { PageCalls } from '../spec.ts'
 
 export interface Failure {
-  /** Absent when no answer of the node has come. */
+  /** Absent if the node did not respond. */
   readonly code?: string
   readonly message: string
   readonly hint: string
@@ -20,7 +20,7 @@ const NO_ANSWER: Failure = {
   hint: 'the page goes on when it is back; `populi up` on its machine starts it',
 }
 
-/** A browser may forbid storage. The key then lasts as long as the tab. */
+/** In-memory fallback for browsers that block `localStorage`. It lasts as long as the tab. */
 let keyOfTab = ''
 
 function storedKey(): string {
@@ -46,14 +46,14 @@ export async function call<Name extends keyof PageCalls>(
     })
     const body: unknown = await response.json()
     if (response.ok) return { value: body as PageCalls[Name]['gets'] }
-    // A proxy has errors of its own.
+    // An error without a hint comes from a proxy, not from the node.
     return { failure: 'hint' in (body as object) ? (body as Failure) : NO_ANSWER }
   } catch {
     return { failure: NO_ANSWER }
   }
 }
 
-/** Trades the code of a link for a key. @returns why that failed. */
+/** Exchanges a link's code for a key. @returns the failure, if any. */
 export async function signIn(code: string): Promise<Failure | undefined> {
   const { value, failure } = await call('sign-in', { code })
   if (value === undefined) return failure

@@ -15,6 +15,6 @@ async function show(): Promise<void> {
   render(h(App, { refusal }), document.getElementById('page') ?? document.body)
 }
 
-// A link that is pasted into an open tab does not load the page again.
+// Reload explicitly, because pasting a sign-in link into an open tab changes only the hash.
 addEventListener('hashchange', () => location.hash.startsWith(CODE) && location.reload())
 void show()

@@ -8,12 +8,12 @@ const POLL_MS = 2000
 const PAUSE_MS_MIN = 500
 const COSTLY_PAUSE_FACTOR = 10
 const TICK_MS = 1000
-/** A phone that changes its network never hears that a connection is dead. A node without a leader answers in two seconds. */
+/** Detects dead connections after a phone changes networks. Even a node without a leader answers within two seconds. */
 const TIMEOUT_MS = 6000
 const CHANGED = 'populi-changed'
 
 interface Live<Name extends keyof PageCalls> {
-  /** The last one that came, also when a later call has failed. */
+  /** The last successful response, kept even if a later call fails. */
   readonly value?: PageCalls[Name]['gets']
   readonly failure?: Failure | undefined
   readonly heardAt: number
@@ -28,7 +28,7 @@ interface Polling<Name extends keyof PageCalls> {
   readonly isFinal?: (value: PageCalls[Name]['gets']) => boolean
 }
 
-/** Makes every `useLive` poll at once. */
+/** Makes every `usePolledCall` hook poll at once. */
 export const refresh = (): void => void document.dispatchEvent(new Event(CHANGED))
 
 /** Polls while the tab is visible, so a hidden tab costs the mesh nothing. */

@@ -23,7 +23,7 @@ export function OnDemand({ children }: { children: (later: typeof Later) => VNod
   }, [])
   if (loaded !== undefined) return children(loaded)
   if (!hasTried) return null
-  // A browser does not repeat a failed import, and after an update the node has other files.
+  // Offer a reload, because browsers do not retry a failed import and an updated node serves different files.
   return (
     <p class="banner red wide" role="alert">
       This part of the page could not be loaded.{' '}

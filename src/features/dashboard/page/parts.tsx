@@ -3,7 +3,7 @@ import type { ComponentChildren, VNode } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { Span } from '../../../cli/render/index.ts'
 
-/** A sentence in which commands stand in backquotes. */
+/** Renders text, with backquoted parts as code. */
 export function Sentence({ text }: { text: string }): VNode {
   return (
     <>{text.split(/`([^`]+)`/).map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}</>
@@ -33,7 +33,7 @@ interface DialogProps {
   readonly children: ComponentChildren
 }
 
-/** The browser keeps the keyboard inside, closes it at Escape or a click beside it, and gives the focus back. */
+/** A native modal dialog: the browser traps focus, closes it on Escape or an outside click, and restores focus. */
 export function Dialog({ kind, label, onClose, children }: DialogProps): VNode {
   const element = useRef<HTMLDialogElement>(null)
   useLayoutEffect(() => element.current?.showModal(), [])

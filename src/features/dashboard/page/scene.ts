@@ -2,13 +2,13 @@ import type { PageCalls } from '../spec.ts'
 
 /** A change that the user has asked for. */
 export interface Action {
-  /** The words on its button. */
+  /** The button text. */
   readonly label: string
-  /** Asked first, if the page cannot undo the change. */
+  /** A confirmation prompt, for changes that the page cannot undo. */
   readonly question?: string
   /** The change destroys nothing. */
   readonly isHarmless?: boolean
-  /** Resolves to the sentence that tells the result. */
+  /** Resolves to the result message. */
   readonly run: () => Promise<string>
 }
 

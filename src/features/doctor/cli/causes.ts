@@ -1,9 +1,9 @@
-/** Names why a machine cannot be reached at an address: the cause where the facts show one, and else the possible ones. */
+/** Explains why a machine is unreachable at an address: the definite cause if known, otherwise the possible causes. */
 
 import { BlockList, isIPv6 } from 'node:net'
 import type { AddressTrialView, FirewallView, TailscaleOptions, TailscaleView } from '../spec.ts'
 
-/** What is known of the machine that is not reached. */
+/** The known firewall and Tailscale settings of the unreachable machine. */
 export interface Barriers {
   readonly node: string
   readonly firewall: FirewallView | undefined
@@ -30,7 +30,7 @@ export function causesOf(
       ? []
       : [{ text: `the firewall of ${node}`, remedy: `on ${node}, run ${command}`, likelihood: 'likely' }]
   if (trial.isTailscale === true) {
-    // Tailscale accepts its own packets before the rules of ufw, which are in the same table.
+    // ufw cannot be the cause: Tailscale's accept rules come before ufw's in the same table.
     return tailnetCauses(trial.port, barriers, firewall?.kind === 'ufw' ? [] : wall)
   }
   const router = routerOf(routers, trial.host, node)
@@ -70,7 +70,7 @@ function tailnetCauses(
   return [rule, ...(tailscale?.shieldsUp === false ? [] : [shields]), ...wall]
 }
 
-/** The words for a finding. A certain cause hides the others. */
+/** Formats the cause and remedy of a finding. If any cause is certain, the uncertain ones are omitted. */
 export function explain(causes: readonly Cause[]): { readonly cause: string; readonly remedy: string } {
   const certain = causes.filter(({ likelihood }) => likelihood === 'certain')
   const named = certain.length > 0 ? certain : causes
@@ -114,7 +114,7 @@ export function openPort(
   return `\`${COMMANDS[firewall.kind](port, protocol, firewall.chains)}\``
 }
 
-/** The id is that of WSL on every Windows. */
+/** The `VMCreatorId` identifies WSL and is the same on every Windows installation. */
 const hyperVRule = (port: number, protocol: Protocol): string =>
   `New-NetFirewallHyperVRule -Name populi-${protocol}-${port} -DisplayName populi -Direction Inbound -VMCreatorId '{40E0AC32-46A5-438A-A0B2-2B479E8F2E90}' -Protocol ${protocol.toUpperCase()} -LocalPorts ${port}`
 

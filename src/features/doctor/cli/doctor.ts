@@ -28,7 +28,7 @@ const LEADER_POLL_MS = 500
 /** The answer of `populi doctor --json`. */
 interface Diagnosis {
   readonly findings: readonly Finding[]
-  /** The checks that ran, as clauses for people. */
+  /** Human-readable descriptions of the checks that ran. */
   readonly checked: readonly string[]
   /** Skipped checks with their reasons, and warnings that leave the exit code at 0. */
   readonly notes: readonly string[]
@@ -61,7 +61,7 @@ async function writeReport(
   facts: Facts | undefined,
 ): Promise<void> {
   const { reportOf } = await import('./report.ts')
-  // Settings that cannot be read are a finding, and no reason to withhold the report.
+  // Unreadable settings are already a finding and must not prevent the report.
   const gpus = await gpuCaptureOf(cli).catch((thrown: unknown) => {
     if (!(thrown instanceof CodedError)) throw thrown
   })
@@ -78,7 +78,7 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis 
     return { findings, checked: ['the node of this machine'], notes: [] }
   }
   const first = await examine(cli, about, status)
-  // A node that has just started reaches the others, but has not heard of the leader yet.
+  // A node that has just started may reach its peers before it knows the leader.
   const mayBeStarting = first.examined.members.some(({ there }) =>
     there.some(({ outcome }) => outcome === 'works'),
   )
@@ -116,7 +116,7 @@ async function examine(cli: Cli, about: string | undefined, status: Facts['statu
   }
 }
 
-/** The cause takes the place of "no node is running", because it has another remedy. */
+/** Reports the underlying cause instead of "no node is running", because the cause needs a different fix. */
 async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
   const here = 'this machine'
   if (error.code !== 'node.not_running') return findingOf(here, await withLocalAdvice(cli, error))
@@ -138,7 +138,7 @@ async function wslFindingsAtRest(): Promise<readonly Finding[]> {
   return findingsOfWsl({ ...(await askWsl()), node: 'this machine', trials: [] })
 }
 
-/** The service of this account may run a node in another folder, which says nothing about this one. */
+/** Ignores a service that uses another data directory, because it runs a different node. */
 async function serviceOf({ deps, dataDir }: Cli): Promise<Facts['service']> {
   if (deps.service.blocker() !== undefined) return undefined
   const view = await deps.service.status()
@@ -211,7 +211,7 @@ function permissionNotices({ examined, status }: Facts): readonly string[] {
   )
 }
 
-/** A card on which wake-on-LAN is off is a finding, unless another one wakes the machine. */
+/** Reports each network card's wake-on-LAN state. A disabled card is also a finding, unless another card can wake the machine. */
 function wakeNotices({ examined, status }: Facts): readonly string[] {
   return [{ node: status.nodeId, machine: examined.machine }, ...examined.members].flatMap(
     ({ node, machine }) =>

@@ -3,19 +3,19 @@ import type { ServiceView } from '../../../cli/index.ts'
 import type { NodeView, StatusView } from '../../../node/control/index.ts'
 import type { DoctorView, ExaminedMember } from '../spec.ts'
 
-/** Everything from which the findings about a running node and its mesh are made. */
+/** The input from which the findings about a running node and its mesh are derived. */
 export interface Facts {
   readonly status: StatusView
   readonly nodes: readonly NodeView[]
   readonly examined: DoctorView
-  /** The name of the one member that is examined closely; `undefined`: all members. */
+  /** The name of the one node to examine in detail; `undefined` for all nodes. */
   readonly about: string | undefined
-  /** `undefined`: this machine cannot run services. `none`: it could. */
+  /** `undefined`: this machine cannot run services. `none`: it can, but the service is not installed. */
   readonly service: ServiceView | 'none' | undefined
   /** The account that runs the command. */
   readonly user: string
   readonly nowUnixMs: number
-  /** The switch `mesh` of this machine. */
+  /** Whether this machine's `mesh` switch is off. */
   readonly isMeshOff: boolean
 }
 
@@ -30,7 +30,7 @@ export interface Pair {
 export interface Finding {
   /** A code of `docs/reference/errors.md`, of `docs/reference/reasons.md`, or of a warning of `populi status`. */
   readonly code: string
-  /** The machine that it is about, and where the command of the hint belongs unless the hint names another one. */
+  /** The affected machine. The hint's command is run there, unless the hint names another machine. */
   readonly node: string
   /** The problem and its consequence. */
   readonly message: string

@@ -34,7 +34,7 @@ export function findingsOf(facts: Facts): readonly Finding[] {
   return [...examinedHere, ...problemFindings(facts, examinedHere), ...serviceFindings(facts)]
 }
 
-/** The doctor has examined these more closely than the node does for the other views. */
+/** Problem codes that are skipped in the node's status, because the doctor has more detailed checks for them. */
 const EXAMINED = /^(authority\.|clock\.|link_)/
 
 function problemFindings({ status, about }: Facts, found: readonly Finding[]): readonly Finding[] {
@@ -98,7 +98,7 @@ function machineFindings(
   ]
 }
 
-/** Nobody looks at a machine that stays at home, so this one reports its key. */
+/** Reports the expiring Tailscale keys of other machines, because nobody may be checking an unattended machine. */
 function memberKeyFindings({ examined, nowUnixMs }: Facts): readonly Finding[] {
   return examined.members.flatMap(({ node, tailnet, machine }) => {
     const days = Math.floor(((tailnet?.keyExpiresUnixMs ?? Number.POSITIVE_INFINITY) - nowUnixMs) / DAY_MS)

@@ -1,4 +1,4 @@
-/** Fits the findings about paths to Macs, which have other tools than Linux and can be denied the local network. */
+/** Adapts network path findings to Macs, which lack the Linux tools and can be denied access to the local network. */
 
 import { listed } from '../../../cli/render/index.ts'
 import { type Facts, type Finding, finding } from './finding.ts'
@@ -6,7 +6,7 @@ import { isRunning } from './path-findings.ts'
 
 const FIREWALL = 'allow incoming connections for `node` under System Settings > Network > Firewall > Options'
 
-/** These replace the hints that name programs of Linux. */
+/** Replacements for the hints that name Linux programs. */
 const HINTS: Readonly<Record<string, string>> = {
   'path.blocked': FIREWALL,
   'path.apart': `${FIREWALL}, and run \`populi doctor\` on the other machine`,
@@ -31,8 +31,8 @@ export function withMacs(facts: Facts, found: readonly Finding[]): readonly Find
 export const LOCAL_NETWORK = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/
 
 /**
- * macOS answers EHOSTUNREACH to a program that may not use the local network, and exempts launch daemons. A machine that is off
- * gives the same answer, so it counts only while no other machine is known to run.
+ * macOS returns EHOSTUNREACH to a program that may not use the local network; launch daemons are exempt. A machine that is off causes the
+ * same error, so machines not known to be running count only if no other machine is.
  */
 function deniedNetwork({ examined, nodes, service, status }: Facts): Finding | undefined {
   if (typeof service === 'object' && service.pid === status.pid) return undefined

@@ -1,4 +1,4 @@
-/** The checks that `populi up` and `populi lend on` make, because their owner is there and the fault would show much later. */
+/** Checks run by `populi up` and `populi lend on`, while the owner is present, for faults that would otherwise show much later. */
 import { CodedError } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { listed, printable } from '../../../cli/render/index.ts'
@@ -27,7 +27,7 @@ async function sleepLockNotices({ dataDir, features }: Cli): Promise<readonly st
   return missing === undefined ? [] : [`Warning: ${sleepRuleAdvice(missing.user, dataDir)}`]
 }
 
-/** This is no finding, because an owner may well keep these folders closed. */
+/** A notice instead of a finding, because the owner may deny access to these folders on purpose. */
 export function deniedFolderNotices(node: string, { deniedFolders }: MachineView): readonly string[] {
   if (deniedFolders === undefined) return []
   const { names, program } = deniedFolders

@@ -28,7 +28,7 @@ export function pathFindings(facts: Facts): readonly Finding[] {
   ]
 }
 
-/** A node that has lost all others suspects them for minutes (ADR 0010), so a suspected member needs some contact. */
+/** An isolated node suspects its peers for minutes (ADR 0010), so a suspect peer counts as running only if it is reachable. */
 export const isRunning = (pair: Pick<Pair, 'view' | 'member'>): boolean =>
   pair.view.status === 'alive' || (pair.view.status === 'suspect' && !isCutOff(pair))
 
@@ -37,7 +37,7 @@ const trialsOf = ({ member }: Pair): readonly AddressTrialView[] => [
   ...(member.back?.trials ?? []),
 ]
 
-/** One cause for each interface, because all machines behind it suffer from the same one. */
+/** One finding per interface, because all machines behind an interface share the cause. */
 function longMessagesLost(pairs: readonly Pair[]): readonly Finding[] {
   const lossy = pairs.filter((pair) => trialsOf(pair).some(isLossy))
   const names = new Set(lossy.map((pair) => interfaceOf(pair)?.name ?? ''))
@@ -59,13 +59,13 @@ function longMessagesLost(pairs: readonly Pair[]): readonly Finding[] {
   })
 }
 
-/** Every path that carries IPv6 carries this much, and almost every other one. */
+/** Every IPv6 path supports this MTU, and so do almost all other paths. */
 const SAFE_MTU = 1280
 const MTU_STEP = 100
 
 const isLossy = ({ outcome }: AddressTrialView): boolean => outcome === 'long_lost'
 
-/** The interface of this machine, or that of the other one if only its long messages get lost. */
+/** The local interface, or the peer's interface if only the peer's long messages are lost. */
 const interfaceOf = (pair: Pair): AddressTrialView['via'] =>
   (pair.member.there.find(isLossy) ?? trialsOf(pair).find(isLossy))?.via
 
@@ -76,7 +76,7 @@ const blockedAmong = (trials: readonly AddressTrialView[]): readonly AddressTria
 /** Two machines in one network should reach each other there in both directions. */
 function connections(facts: Facts, pairs: readonly Pair[]): readonly Finding[] {
   const blockedPairs = pairs.flatMap((pair): readonly BlockedPair[] => {
-    // Without an answer of the member, nothing tells a laptop whether it is in the same network at all.
+    // Without an answer from the peer, a laptop cannot know whether both are on the same network.
     if (isAway(facts, pair)) return []
     const [there] = blockedAmong(pair.member.there)
     const [back] = blockedAmong(pair.member.back?.trials ?? [])
@@ -95,7 +95,7 @@ function connections(facts: Facts, pairs: readonly Pair[]): readonly Finding[] {
   ]
 }
 
-/** One of the two is a laptop, the member does not answer, and no tailnet shows that it should. */
+/** Whether the peer may be on another network: one machine is a laptop, the peer is silent, and no Tailscale address is blocked. */
 export const isAway = (facts: Facts, { view, member }: Pick<Pair, 'view' | 'member'>): boolean =>
   (travels(facts) || view.isLaptop === true) &&
   member.back === undefined &&
@@ -103,14 +103,14 @@ export const isAway = (facts: Facts, { view, member }: Pick<Pair, 'view' | 'memb
   !member.there.some(({ outcome }) => outcome === 'works') &&
   !blockedAmong(member.there).some(({ isTailscale }) => isTailscale)
 
-/** A pair with the first near address that does not work in each direction. */
+/** A pair with the first failed probe of a same-network address in each direction. */
 interface BlockedPair {
   readonly pair: Pair
   readonly there: AddressTrialView | undefined
   readonly back: AddressTrialView | undefined
 }
 
-/** This node does not reach the member. If the member counts as alive, other nodes do. */
+/** Whether this node cannot reach the peer. If the peer is `alive`, other nodes still reach it. */
 const isCutOff = ({ view, member }: Pick<Pair, 'view' | 'member'>): boolean =>
   view.link?.path === undefined &&
   member.back === undefined &&
@@ -137,7 +137,7 @@ function apartFinding(facts: Facts, { pair, there, back }: BlockedPair): Finding
   const own = back ?? { host: '0.0.0.0', ...there, port: portOf(facts) }
   const causes = [
     ...causesAt(facts, own, barriersHere(facts)),
-    // One open direction is enough, so the other machine is named only for what is known of it, or cannot be seen there.
+    // One open direction is enough, so causes on the peer are listed only if they are certain or concern a Tailscale address.
     ...(there === undefined ? [] : causesAt(facts, there, barriersThere(pair))).filter(
       ({ likelihood }) => likelihood === 'certain' || there?.isTailscale === true,
     ),
@@ -146,7 +146,7 @@ function apartFinding(facts: Facts, { pair, there, back }: BlockedPair): Finding
   return finding(self, 'path.apart', { node: self, other: member.node, consequence, ...explain(causes) })
 }
 
-/** This machine keeps all others out in the same way, so they are named together. */
+/** This machine blocks all peers for the same reason, so one finding lists them all. */
 function blockedHere(facts: Facts, oneWay: readonly BlockedPair[]): readonly Finding[] {
   const kept = oneWay.filter(({ back }) => back !== undefined)
   const [first] = kept
@@ -176,7 +176,7 @@ function consequenceOf(
   return `so their connection takes a longer way (${path})`
 }
 
-/** A machine that is off is no fault, unless the person asks about it. */
+/** A machine that is off is reported only if the user asks about that machine. */
 function absence(facts: Facts, pair: Pair): readonly Finding[] {
   const { about, status } = facts
   const { member, view } = pair
@@ -186,7 +186,7 @@ function absence(facts: Facts, pair: Pair): readonly Finding[] {
   const refusing = refusingTrial(member)
   const unreached = refusing === undefined && !isExpected ? unreachedInTailnet(facts, pair) : undefined
   if (unreached !== undefined) return [unreached]
-  // The finding about the missing leader names it already.
+  // The finding about the missing leader already names this voter.
   if (
     about === undefined &&
     status.authority.leader === undefined &&
@@ -200,7 +200,7 @@ function absence(facts: Facts, pair: Pair): readonly Finding[] {
   return [finding(node, mayBeElsewhere ? 'node.refuses' : 'node.stopped', { node, address: refusing.host })]
 }
 
-/** A machine that refuses a connection where its node has listened is on, unless Tailscale knows better. */
+/** A refused connection at the node's known address shows that its machine is on, unless Tailscale reports it offline. */
 export const refusingTrial = ({ there, tailnet }: Pair['member']): AddressTrialView | undefined =>
   there.find(
     ({ isNear, isGuess, isTailscale, outcome }) =>
@@ -210,7 +210,7 @@ export const refusingTrial = ({ there, tailnet }: Pair['member']): AddressTrialV
       (tailnet === undefined || isTailscale === true || tailnet.isOnline),
   )
 
-/** The machine is on, as Tailscale says, and its node does not answer. */
+/** Reports a machine that is online according to Tailscale, but whose node does not answer. */
 function unreachedInTailnet(facts: Facts, pair: Pair): Finding | undefined {
   const { node, tailnet, there } = pair.member
   const trial = there.find(({ host }) => host === tailnet?.host)
@@ -223,7 +223,7 @@ function unreachedInTailnet(facts: Facts, pair: Pair): Finding | undefined {
 
 const travels = ({ nodes }: Facts): boolean => nodes.some(({ self, isLaptop }) => self && isLaptop)
 
-/** The relay of Tailscale that carries the connection to a member. */
+/** The Tailscale relay that carries the connection to a peer. */
 export const relayOf = ({ examined }: Facts, view: Pair['view']): string | undefined =>
   examined.machine.tailscale?.relayed.find(({ host }) => host === view.link?.remoteAddress)?.relay
 

@@ -1,9 +1,9 @@
 /**
- * The file of `populi doctor --report`, which its owner can publish. It has the facts from which the findings were made, so a
- * test can make them again.
+ * The file that `populi doctor --report` writes, which is safe to publish. It includes the facts behind the findings, so a test can
+ * reproduce them.
  *
- * No text stays unless its field is known to hold a word of ours. Every other text becomes a placeholder, the same one wherever
- * it stands, so a field that is added later cannot leak.
+ * A string is kept only if its field is known to hold one of our own keywords. Every other string becomes a placeholder, equal strings
+ * the same one, so a field that is added later cannot leak.
  */
 import { isIP } from 'node:net'
 import { arch, platform, release } from 'node:os'
@@ -25,7 +25,7 @@ export function reportOf(findings: readonly Finding[], facts: Facts | undefined)
     arch: arch(),
     isWsl: isWsl(),
     nodeJs: process.version,
-    // The owner of a self-built kernel may have put a name after its number.
+    // Only the version number, because the suffix of a self-built kernel may contain its owner's name.
     kernel: /^[\d.]*/.exec(release())?.[0] ?? '',
     cores: usableCores(),
     memoryBytes: usableMemoryBytes(),
@@ -40,7 +40,7 @@ const OUR_WORDS: ReadonlySet<string> = new Set([
 ])
 const WORD = /^[\w.+-]{1,48}$/
 const INTERFACE_FIELDS: ReadonlySet<string> = new Set(['name', 'through', 'insteadOf'])
-/** The rest of a name can be a hardware address, or a word of the owner. */
+/** Only this prefix of an interface name is kept: the rest can be a MAC address or text chosen by the owner. */
 const KIND_OF_INTERFACE = /^(tailscale|wg|utun|eth|en|wl)/
 
 class Placeholders {
@@ -65,7 +65,7 @@ class Placeholders {
   }
 }
 
-/** An address stays one, and one of a local network stays in such a network. */
+/** An IP address is replaced with another IP address, and a private one with a private one. */
 function placeholderFor(text: string, field: string, number: number): string {
   const [, host = '', bits = ''] = /^([^/]+)(\/\d+)?$/.exec(text) ?? []
   const network = LOCAL_NETWORK.test(host) ? '10.0' : '198.18'

@@ -5,7 +5,7 @@ import { type Facts, type Finding, finding } from './finding.ts'
 
 interface WslMachine extends WslView {
   readonly node: string
-  /** The attempts of other machines to connect to it. */
+  /** The attempts of other machines to connect to this WSL machine. */
   readonly trials: readonly AddressTrialView[]
 }
 
@@ -22,7 +22,7 @@ function wslMachines({ status, examined }: Facts): readonly WslMachine[] {
 
 export const wslFindings = (facts: Facts): readonly Finding[] => wslMachines(facts).flatMap(findingsOfWsl)
 
-/** NAT is no fault where a VPN or a forwarded port leads through it. */
+/** NAT is not reported if a VPN or a forwarded port makes the node reachable. */
 export function findingsOfWsl({
   node,
   networking,

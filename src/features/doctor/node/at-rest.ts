@@ -62,7 +62,7 @@ async function portTaken(config: WholeConfig): Promise<CodedError | undefined> {
   return undefined
 }
 
-/** `undefined` also for an address that is missing, because a node starts and waits for it. */
+/** Also `undefined` if the machine does not have the address yet, because a node still starts and waits for the address. */
 async function failureToListen(
   host: string,
   port: number,
@@ -99,10 +99,10 @@ async function lastFailure(dataDir: string): Promise<Blocker | undefined> {
   return { code: reason, message: String(detail?.['message']), hint: hintOf(reason, dataDir) }
 }
 
-/** A run ends with its failure, a request to stop, and the stop. */
+/** Must cover the last events of a failed run: the failure, the stop request and the stop. */
 const LAST_RUN_EVENTS = 4
 
-/** Events have no hints. One that names more than the folder cannot be made again. */
+/** Events store no hints, so the hint is rebuilt. A hint that needs more details than the folder is replaced with a generic one. */
 function hintOf(code: CodedError['code'], path: string): string {
   const { hint } = new CodedError(code, { path })
   return hint.includes('?)') ? 'start the node with `populi up`, which tells what to do' : hint

@@ -28,7 +28,7 @@ interface Called {
 
 export class CallBacks {
   private readonly init: CallBacksInit
-  /** The last call-back to each member that asked lately. */
+  /** The last call-back to each peer that requested one recently. */
   private readonly called = new Map<PeerId, Called>()
   private running = 0
 
@@ -38,7 +38,7 @@ export class CallBacks {
     init.rpc.handle(MACHINE, () => init.machine())
   }
 
-  /** Tries the last known addresses of the member from here. It may not have told its record since its last start. */
+  /** Probes the peer's last known addresses, because the peer may not have sent its record since its last start. */
   tryMember(peer: PeerId): Promise<readonly PeerTrial[]> {
     return this.try(peer, this.init.addressesOf(peer))
   }

@@ -6,7 +6,7 @@ import { LIMITS } from '../../../base/index.ts'
 import { isWsl } from '../../../os/index.ts'
 import type { FirewallView } from '../spec.ts'
 
-/** The parts of this machine that are asked. Tests replace them. */
+/** Access to this machine's programs and files. Tests replace it. */
 interface FirewallHost {
   /** The output of a program; `undefined` when it fails, does not exist, or takes too long. */
   run(program: string, args: readonly string[]): Promise<string | undefined>
@@ -27,7 +27,7 @@ export const THIS_MACHINE: FirewallHost = {
   read: (path) => readFile(path, 'utf8').catch(() => undefined),
 }
 
-/** `undefined`: none of the known ones is there. */
+/** `undefined` if no known firewall is found. */
 export async function findFirewall(host = THIS_MACHINE): Promise<FirewallView | undefined> {
   const found = await firewallOfLinux(host)
   return found !== undefined && isWsl() ? { ...found, isWsl: true } : found
@@ -41,7 +41,7 @@ async function firewallOfLinux(host: FirewallHost): Promise<FirewallView | undef
   ])
   if (ufw !== undefined && /^ENABLED=yes\b/m.test(ufw)) return { kind: 'ufw', chains: [] }
   if (firewalld !== undefined) return { kind: 'firewalld', chains: [] }
-  // Only root may list the rules. Every Linux of today has nftables, also below iptables.
+  // Only root may list the rules. Every current Linux has nftables, even as the backend of iptables.
   if (chains !== undefined) return { kind: 'nft', chains: inputChains(chains) }
   return process.platform === 'linux' ? { kind: 'nft', chains: [] } : undefined
 }
@@ -64,7 +64,7 @@ const rulesetSchema = z.object({
   ),
 })
 
-/** Chains that can drop incoming IPv4 packets. A packet needs the consent of each. */
+/** Chains that can drop incoming IPv4 packets. Each of them must accept a packet. */
 function inputChains(json: string): readonly string[] {
   let found: z.infer<typeof rulesetSchema>['nftables']
   try {

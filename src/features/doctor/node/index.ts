@@ -1,4 +1,4 @@
-/** Collects the facts for `populi doctor`: it probes the paths to the members concurrently, in both directions. */
+/** Collects the facts for `populi doctor` by probing the paths to all peers concurrently, in both directions. */
 
 import { CodedError, EVENT_TYPES, LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
@@ -119,14 +119,14 @@ async function examine(
     macs: undefined,
     trials: answer.trials.map((trial) => judged(trial, ownMacs())),
   }
-  // A longer answer could block a connection that loses long messages, so only a healthy one carries it.
+  // Machine details are requested only over a healthy connection: the long answer could block one that loses long messages.
   const isHealthy =
     back !== undefined && ![...there, ...back.trials].some(({ outcome }) => outcome === 'long_lost')
   const machine = inDetail && isHealthy ? await callBacks.askMachine(peer).catch(ignoreCoded) : undefined
   return { node: nodeId, there, back, isTooOld, machine, tailnet: inTailnet(host, peer) }
 }
 
-/** A café can have the address range of home, and another machine at the same address. @param macs those of the machine that was meant. */
+/** Another network can use the same subnet, with an unrelated machine at the same address. @param macs the MAC addresses of the intended machine. */
 function judged({ mac, ...trial }: AddressTrialView, macs: readonly string[] | undefined): AddressTrialView {
   const isStranger = mac !== undefined && macs?.includes(mac) === false
   return {
@@ -143,7 +143,7 @@ function inTailnet({ search }: Host, peer: PeerId): ExaminedMember['tailnet'] {
   return { host, isOnline: machine.isOnline, keyExpiresUnixMs: machine.keyExpiresUnixMs }
 }
 
-/** The further addresses at which a member without a connection is dialled. */
+/** Probes the unannounced addresses at which a disconnected peer is also dialled. */
 async function tryGuesses(host: Host, peer: PeerId): Promise<readonly AddressTrialView[]> {
   const { node, search, network, config } = host
   if (network.isConnected(peer)) return []
@@ -157,7 +157,7 @@ async function tryGuesses(host: Host, peer: PeerId): Promise<readonly AddressTri
   return trials.map((trial) => ({ ...trial, isGuess: true }))
 }
 
-/** A member that does not answer is a result, and no error. */
+/** A peer that does not answer is a probe result, not an error. */
 function ignoreCoded(thrown: unknown): undefined {
   if (!(thrown instanceof CodedError)) throw thrown
 }
@@ -177,8 +177,8 @@ function watchLongMessages({ scheduler, events, node, network }: Host): LongMess
 }
 
 /**
- * Machines that this node has refused since its start, because another one has their name. A node that replays the log also refuses
- * the former holder of a name, until it reads that this one was expelled or renamed.
+ * Machines that this node has refused since it started, because their name is taken. While replaying the log, a node also refuses the
+ * former holder of a name, until it reads that the former holder was expelled or renamed.
  */
 function takenNames({ events, registry, node }: Host, sinceUnixMs: UnixMs): DoctorView['warnings'] {
   const all = events.query({ kinds: ['member'], node: undefined, sinceUnixMs, limit: LIMITS.eventsKept })

@@ -1,15 +1,14 @@
 /**
- * Notices paths on which only short messages arrive. A VPN that says it carries larger packets than its path does
- * loses every long one without an error. The two nodes then connect, find each other alive, and lose the connection as
- * soon as a task prints more than a few lines.
+ * Detects paths on which only short messages arrive. A VPN whose MTU exceeds that of its path silently drops every long packet. The two
+ * nodes then connect, see each other as alive, and lose the connection as soon as a task prints more than a few lines.
  *
- * Each new connection is tried once, because a connection that long messages have blocked is soon made again.
+ * Each new connection is probed once, because a connection blocked by long messages is soon re-established.
  */
 
 import type { NodeId, PeerId } from '../../../base/index.ts'
 import type { EventSink, Scheduler, StopTimer, Transport } from '../../../node/index.ts'
 
-/** A peer that connects again and again is tried this often at most, and so is a path that loses long messages. */
+/** The minimum interval between probes of a peer that keeps reconnecting, or of a path that loses long messages. */
 const PAUSE_MS = 60_000
 
 interface LongMessagesInit {
@@ -23,7 +22,7 @@ interface LongMessagesInit {
 
 export class LongMessages {
   private readonly init: LongMessagesInit
-  /** Peers that were tried within the last `PAUSE_MS`. Each is a member, so there are no more than those. */
+  /** Peers probed within the last `PAUSE_MS`. Bounded by the number of nodes in the mesh. */
   private readonly tried = new Map<PeerId, StopTimer>()
   private readonly lossy = new Set<PeerId>()
   private isStopped = false
@@ -40,7 +39,7 @@ export class LongMessages {
     for (const cancel of this.tried.values()) cancel()
   }
 
-  /** Whether only short messages of this node arrive there. */
+  /** Whether this node's long messages to the peer get lost. */
   areLostTo(peer: PeerId): boolean {
     return this.lossy.has(peer)
   }

@@ -1,4 +1,4 @@
-/** Finds the folders that macOS keeps from this node. Only the node can tell, because a terminal has permissions of its own. */
+/** Finds the folders to which macOS denies this node access. The node itself must check, because a terminal has its own permissions. */
 import { opendir } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'

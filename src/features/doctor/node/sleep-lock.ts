@@ -14,7 +14,7 @@ export interface MissingRule {
   readonly isDenied: boolean
 }
 
-/** Polkit decides by session, so the answer is about this process. */
+/** Polkit decides per session, so the result applies only to this process. */
 export async function findMissingRule(dataDir: string): Promise<MissingRule | undefined> {
   const user = needsPolkitRule() ? plainAccountName() : undefined
   if (user === undefined) return undefined

@@ -1,4 +1,4 @@
-/** What the Tailscale of this machine knows that slows connections down, or ends them soon. */
+/** Reads the state of the local Tailscale that can slow connections down or end them soon, such as relays and key expiry. */
 import { LIMITS } from '../../../base/index.ts'
 import { readTailnet, readTailscaleOptions } from '../../../net/tailscale/index.ts'
 import type { TailscaleView } from '../spec.ts'

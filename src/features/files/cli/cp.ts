@@ -69,12 +69,12 @@ async function copyAll(cli: Cli, sources: readonly End[], to: End): Promise<void
   if (missing !== undefined) throw missing
 }
 
-/** `C:\` begins a path and names no node. */
+/** Parses a local path or `NODE:PATH`. A leading `C:\` is a drive, not a node. */
 function endOf(io: Pick<CliIo, 'cwd'>, typed: string): End {
   const [, node, path = ''] = /^([^/:]+):(.*)$/s.exec(typed) ?? []
   if (node !== undefined && !/^[a-z]:\\/i.test(typed)) return { node, path }
   if (typed === '') return { node: undefined, path: '' }
-  // The node must learn that the copy belongs into this folder, and `resolve` removes the signs of it.
+  // A trailing `/`, `.` or `..` means "copy into this folder". `resolve` strips it, so a slash is appended for the node.
   const isContainer = /(^|\/)\.{0,2}$/.test(typed)
   return { node: undefined, path: `${absolutePath(io, typed)}${isContainer ? '/' : ''}` }
 }

@@ -113,7 +113,7 @@ async function sayResults(
   await cli.io.stdout.write(`task ${id}: ${text}\n`)
 }
 
-/** As the node chooses: without a number, the files of the result come before those of the newest earlier attempt. */
+/** Selects the same attempt as the node: without a number, the final result takes precedence over the newest earlier attempt. */
 function earlierMeant(task: TaskDetailView, attempt: number | undefined): EarlierView | undefined {
   if (attempt === undefined && task.folder?.home !== undefined) return undefined
   return task.earlierAttempts?.findLast(

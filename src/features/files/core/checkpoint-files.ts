@@ -3,19 +3,20 @@ import { LIMITS } from '../../../base/index.ts'
 import { parentOf } from './entry.ts'
 
 interface CheckpointFile {
-  /** Within the folder of the checkpoints. */
+  /** Relative to the checkpoint folder. */
   readonly path: string
-  /** Since its last change. */
+  /** The time since the file last changed. */
   readonly idleMs: number
-  /** Since it was created. */
+  /** The time since the file was created. */
   readonly ageMs: number
-  /** How a process has it open for writing. */
+  /** Set while a process has the file open for writing. */
   readonly open?: 'writes' | 'appends' | undefined
 }
 
 /**
- * Each file is judged by itself, so an open log holds nothing back. But the files of one subfolder are often one checkpoint, and wait for each other.
- * @returns `writing`: parts of a checkpoint that is not complete. The files in neither list are logs.
+ * Each file is judged separately, so an open log delays no other file. But the files of one subfolder often form one checkpoint, so none
+ * is complete while another is being written.
+ * @returns `writing`: parts of an incomplete checkpoint. The files in neither list are logs.
  */
 export function judgeCheckpoints(files: readonly CheckpointFile[]): {
   complete: Set<string>

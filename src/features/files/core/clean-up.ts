@@ -8,7 +8,7 @@ export interface KeptCopy {
   readonly id: string
   readonly bytes: number
   readonly usedUnixMs: number
-  /** A command runs in it. */
+  /** A command is running in the copy. */
   readonly isTaken: boolean
 }
 

@@ -1,10 +1,10 @@
 import type { Entry, FileEntry, Stamps } from './entry.ts'
 
-/** A file as it was right after it was written here, and what the source had said of it. */
+/** The stamps of a transferred file: at the source, and locally right after it was written. */
 export interface PlacedFile {
   readonly source: Stamps
   readonly local: Stamps
-  /** The file was old enough at the source that no change after the transfer can hide behind the same stamps. */
+  /** The source file was old enough that any change after the transfer also changes its stamps. */
   readonly isSettled: boolean
 }
 
@@ -15,24 +15,21 @@ export interface FolderChanges {
   readonly folders: readonly (Entry & { kind: 'folder' })[]
   readonly links: readonly (Entry & { kind: 'link' })[]
   readonly files: readonly WantedFile[]
-  /** The files that have not changed since they were placed. */
+  /** The files that have not changed since a transfer wrote them. */
   readonly unchanged: readonly { readonly index: number; readonly present: FileEntry }[]
 }
 
 export interface WantedFile {
-  /** Its place in the list. */
+  /** The index in the list of wanted entries. */
   readonly index: number
   readonly entry: FileEntry
-  /** A file lies here that may have some of the content: an older version, or half a transfer. */
+  /** An existing local file that may have some of the content: an older version, or a partial transfer. */
   readonly present: FileEntry | undefined
-  /** Where `present` lies, if not at the place to which the file is written. It is only read. */
+  /** The path of `present`, if that differs from the path being written. The file there is only read. */
   readonly basis?: string
 }
 
-/**
- * Compares a folder with what it shall have.
- * @param placed knows the files that earlier transfers have written.
- */
+/** Compares the entries found in a folder with the wanted ones. @param placed looks up a file that an earlier transfer wrote. */
 export function compareFolder(
   wanted: readonly Entry[],
   found: readonly Entry[],
@@ -73,7 +70,7 @@ export const haveSameStamps = (left: Stamps, right: Stamps): boolean =>
   left.ctimeMs === right.ctimeMs &&
   left.ino === right.ino
 
-/** A version as two machines know it. Transfers keep the modification time to less than a millisecond. */
+/** The stamps that are comparable between machines. Transfers preserve the modification time to within a millisecond. */
 export type Version = Pick<Stamps, 'size' | 'mtimeMs'>
 export const isSameVersion = (one: Version, other: Version): boolean =>
   one.size === other.size && Math.abs(one.mtimeMs - other.mtimeMs) < 1

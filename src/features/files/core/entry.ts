@@ -14,7 +14,7 @@ export interface FileEntry extends Stamps {
   readonly isFresh: boolean
   /** Only its owner has any permission. */
   readonly isPrivate?: true
-  /** A large result of an earlier command. A copy keeps it up to date if it has it, and does not download it otherwise. */
+  /** A large result of an earlier command. It is updated in folder copies that already have it, and not downloaded to others. */
   readonly isOptional?: true
 }
 
@@ -54,8 +54,8 @@ export function selected(entries: readonly Entry[], passes: (entry: Entry) => bo
 }
 
 /**
- * Whether a symbolic link cannot lead out of its tree, whatever other links of the tree it passes. So `..` may only stand at the beginning: after a
- * name, it would begin at the target of another link.
+ * Whether a symbolic link stays inside its tree, even through other links of the tree. `..` is allowed only at the start of the target:
+ * after a name, it could be resolved relative to another link's target.
  */
 export function linkStaysInside(path: string, target: string): boolean {
   if (target === '' || target.startsWith('/')) return false

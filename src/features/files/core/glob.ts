@@ -1,17 +1,18 @@
 /**
- * Patterns of `.gitignore`, as git matches them. Git compares bytes, so patterns and paths are byte strings here: each character is one byte of
- * the UTF-8 text (`toBytes`). The npm package `ignore` compares characters, reads two stars behind a letter in another way, and takes four times as long.
+ * Matches `.gitignore` patterns as git does. Git compares bytes, so patterns and paths are byte strings here: each character is one byte
+ * of the UTF-8 text (`toBytes`). The npm package `ignore` compares characters, treats two stars after a letter differently, and takes
+ * four times as long.
  */
 
 /** One step of a pattern. `set` has a 1 for each byte that it matches. */
 type Step =
   | { readonly kind: 'byte'; readonly byte: number }
   | { readonly kind: 'set'; readonly set: Uint8Array }
-  /** Any bytes of one name. */
+  /** Any bytes except a slash. */
   | { readonly kind: 'run' }
-  /** Any bytes, also those of several names. */
+  /** Any bytes, including slashes. */
   | { readonly kind: 'deep' }
-  /** No folder, or any number of them. */
+  /** Zero or more folders. */
   | { readonly kind: 'folders' }
 
 export type Glob = readonly Step[]
@@ -24,7 +25,7 @@ ANY_BYTE[SLASH] = 0
 export function toBytes(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the range of ASCII begins with them.
   if (/^[\x00-\x7f]*$/.test(text)) return text
-  // The escapes of a URI are the bytes in UTF-8.
+  // URI percent escapes are the UTF-8 bytes.
   return encodeURIComponent(text).replace(/%(..)/g, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
   )
@@ -63,7 +64,7 @@ function endOfStars(pattern: string, start: number): number {
   return end
 }
 
-/** Two or more stars stand for several names only where they take the place of a whole name. */
+/** Two or more stars match across slashes only if they form a whole path segment. */
 function starStep(pattern: string, start: number, end: number): { step: Step; next: number } {
   const isWholeName =
     end - start > 1 &&
@@ -76,8 +77,8 @@ function starStep(pattern: string, start: number, end: number): { step: Step; ne
 }
 
 /**
- * Only the newest step of each kind that can take more bytes has to be tried again: what stands before it has matched already, and would leave it
- * no more than it has. So the time grows with the product of both lengths at most.
+ * Backtracks only to the latest wildcard of each kind: the steps before it have matched, and retrying them cannot leave it more input. So
+ * the time is at most proportional to the product of both lengths.
  */
 export function matchesGlob(glob: Glob, path: string): boolean {
   let [step, at] = [0, 0]
@@ -136,7 +137,7 @@ function parseBracket(pattern: string, start: number): { set: Uint8Array; next: 
   const isNegated = /[!^]/.test(pattern.charAt(start))
   const set = new Uint8Array(256)
   const first = isNegated ? start + 1 : start
-  /** A range can begin with the character before it, but not with the end of another range or with a class. */
+  /** The previous character, which can start a range. The end of another range or a character class cannot. */
   let low: number | undefined
   let at = first
   while (at === first || pattern.charAt(at) !== ']') {

@@ -7,7 +7,7 @@ interface IgnoreRule {
   /** The line starts with `!`, so the matching paths are uploaded after all. */
   readonly isNegated: boolean
   readonly isForFolders: boolean
-  /** Without a slash, except at the end, a pattern holds for names in all folders below. Otherwise it holds for a path. */
+  /** The pattern has no slash, except at the end, so it matches names at any depth. Other patterns match a path. */
   readonly isForNames: boolean
   /** The pattern up to its first special character. */
   readonly literal: string
@@ -17,20 +17,20 @@ interface IgnoreRule {
   readonly ending: string | undefined
   /** The one path that the line names, if it has no wildcard. */
   readonly spelled: string | undefined
-  /** The most slashes that a path may have which the pattern names. */
+  /** The maximum number of slashes in a matching path. */
   readonly slashesMax: number
 }
 
-/** The rules of one file. As in git, the last line that names a path decides. */
+/** The rules of one ignore file. As in git, the last matching line wins. */
 export class IgnoreFile {
   readonly name: string
   readonly rules: readonly IgnoreRule[]
-  /** Rules without special characters are found by name. The value is the place of the last one. */
+  /** Rules without special characters are looked up by name. The value is the index of the last rule for that name. */
   private readonly fileNames = new Map<string, number>()
   private readonly folderNames = new Map<string, number>()
   private readonly others: readonly (readonly [number, IgnoreRule])[]
 
-  /** `name` is what users call the file. */
+  /** `name` is the file name shown to users. */
   constructor(name: string, text: string) {
     this.name = name
     this.rules = text
@@ -49,7 +49,7 @@ export class IgnoreFile {
     this.others = others
   }
 
-  /** Whether a line with `!` may name something below a folder, whose path ends with a slash. Lines for names in all folders do not count. */
+  /** Whether a `!` line may match something below `folder`, which ends with a slash. Lines that match names at any depth do not count. */
   mayBringBackBelow(folder: string): boolean {
     return this.rules.some(
       ({ isNegated, isForNames, literal, slashesMax }) =>
@@ -60,12 +60,12 @@ export class IgnoreFile {
     )
   }
 
-  /** Whether a line names exactly this path, or something below it, without a pattern. */
+  /** Whether a line without wildcards names exactly this path or, with `below`, a path inside it. */
   spellsOut(path: string, below: boolean): boolean {
     return this.rules.some(({ spelled }) => (below ? spelled?.startsWith(`${path}/`) : spelled === path))
   }
 
-  /** Returns the rule that decides about a path, which begins at the folder of this file. Both are byte strings. */
+  /** Returns the last rule that matches. `path` is relative to this file's folder; `name` and `path` are byte strings. */
   ruleFor(name: string, path: string, isFolder: boolean): IgnoreRule | undefined {
     const named = (isFolder ? this.folderNames : this.fileNames).get(name) ?? -1
     for (const [place, rule] of this.others) {
@@ -109,7 +109,7 @@ function parseRule(line: string): IgnoreRule | undefined {
 
 const countSlashes = (path: string): number => path.split('/').length - 1
 
-/** Spaces at the end do not count, unless a backslash stands before them. */
+/** Trailing spaces are ignored unless escaped with a backslash. */
 function withoutSpaces(line: string): string {
   let end = line.length
   while (line.charAt(end - 1) === ' ') end--
@@ -117,5 +117,5 @@ function withoutSpaces(line: string): string {
   return line.slice(0, backslashes % 2 === 1 ? end + 1 : end)
 }
 
-/** A line of an ignore file that brings back exactly one path. */
+/** Builds an ignore-file line that re-includes exactly one path. */
 export const lineFor = (path: string): string => `!/${path.replace(/[\\*?[ ]/g, '\\$&')}`

@@ -1,13 +1,13 @@
 /** The folder of a task: its snapshot, with the results of other commands on top (promise P12). Earlier revisions stay readable. */
 import { byPath, type Entry, type FileEntry, foldersAbove, inWalkOrder, isFile, parentOf } from './entry.ts'
 
-/** The place of a submission among those from its folder. */
+/** A submission's position among all submissions from the same folder. */
 interface Submitted {
   readonly task: string
   readonly order: number
   /** The first and last ids of the tasks in `--after`, and of their ancestors. */
   readonly after: readonly (readonly number[])[]
-  /** Paths that the user has changed, with the orders of the submissions after the last edit and after the last that did more than append. */
+  /** Paths that the user changed, each with the `order` of the submission after its last edit, and after its last non-append edit. */
   readonly edited: readonly (readonly [path: string, edited: number, rewritten: number])[]
   /** Paths at which the snapshot has results of the tasks in `--after`. */
   readonly pinned: readonly string[]
@@ -21,7 +21,7 @@ interface Layer {
   readonly order: number
   readonly entries: readonly Entry[]
   readonly deleted: readonly string[]
-  /** The version with the lines of both, if both have only appended. */
+  /** Merges the lines of both versions, if each only had lines appended. */
   merge(current: FileEntry, result: FileEntry): FileEntry | undefined
   hasSeen(current: Entry): boolean
 }
@@ -30,11 +30,11 @@ export const isAmong = (task: string | number, ranges: Submitted['after']): bool
   ranges.some(([first = 0, last = 0]) => first <= Number(task) && Number(task) <= last)
 
 export class LayeredFolder {
-  /** Paths at which a result hides another one that its command has not seen. */
+  /** Paths at which a result replaces another result that its command never saw. */
   readonly collisions = new Set<string>()
   /** Paths at which a result of a task in `--after` hides a later edit of the user. */
   readonly hiddenEdits = new Set<string>()
-  /** By order: the newest layer of each earlier submission, and the time of its newest file. */
+  /** Keyed by `order`: the revision of each earlier submission's newest layer, and the modification time of its newest file. */
   private readonly earlier = new Map<number, { revision: number; mtimeMs: number }>()
   private readonly snapshot: readonly Entry[]
   private readonly submitted: Submitted
@@ -53,12 +53,12 @@ export class LayeredFolder {
     this.pinned = new Set(submitted.pinned)
   }
 
-  /** That of the newest layer that has changed anything, or 0. */
+  /** The revision of the newest layer that changed anything, or 0. */
   get revision(): number {
     return this.changes.at(-1)?.revision ?? 0
   }
 
-  /** Call it in the order in which the commands have ended. */
+  /** Layers must be added in the order in which their commands ended. */
   add({ revision, task, submission, order, entries, deleted, merge, hasSeen }: Layer): void {
     const isAfter = isAmong(task, this.submitted.after)
     const isNamed = isAfter || submission === this.submitted.task
@@ -69,7 +69,7 @@ export class LayeredFolder {
       const isEdited = (this.edited.get(path) ?? 0) > order
       const mayMerge = isNamed || (this.rewritten.get(path) ?? 0) <= order
       const merged = mayMerge && isFile(current) && isFile(entry) ? merge(current, entry) : undefined
-      // The user has deleted the files that were in a folder, and not those that come later.
+      // A folder that the user deleted is recreated: the deletion covers the files it had then, not later results.
       if (!isNamed && isEdited && !merged && (entry?.kind !== 'folder' || current !== undefined)) return
       if (!isNamed && this.pinned.has(path) && merged === undefined) return
       const hidesResult = current && !merged && (isAfter ? this.pinned : this.versions).has(path)
@@ -90,8 +90,9 @@ export class LayeredFolder {
   }
 
   /**
-   * At home, the user would have edited a file after the earlier commands. So it has to be newer than their results, or `make` would take these for current.
-   * @returns the least modification time of each edited path, or nothing if they are the same as at the revision `since`.
+   * Had the commands run locally, the user would have edited a file after the earlier ones ended. So the file must be newer than their
+   * results, or `make` would consider those results up to date.
+   * @returns the minimum modification time of each edited path; empty if nothing changed after the revision `since`.
    */
   editTimes(since: number): Map<string, number> {
     const earlier = [...this.earlier]
@@ -125,7 +126,7 @@ export class LayeredFolder {
     return change === undefined ? this.base.get(path) : change.entry
   }
 
-  /** @param paths only these, with the folders above them. */
+  /** @param paths limits the result to these paths and their ancestor folders. */
   entries(revision = this.revision, paths?: readonly string[]): readonly Entry[] {
     if (revision === 0 && paths === undefined) return this.snapshot
     const all = paths

@@ -10,13 +10,13 @@ export const OWN_FOLDER = '.populi'
 export const setupFileOf = (copy: string): string =>
   copy.replace(/[^/]*$/, (name) => (name === 'setup' ? 'setup~' : 'setup'))
 
-/** The content of that file while a setup runs. */
+/** The content of the setup file while a setup runs. */
 export const SETUP_BEGUN = 'begun'
 
-/** Their tools run programs that they name, so no other machine may write into them. */
+/** Version control tools run programs configured in these folders, so no other machine may write into them. */
 const REPOSITORIES: ReadonlySet<string> = new Set(['.git', '.hg', '.jj', '.svn'])
 
-/** Tools recreate these by themselves, so nobody misses them. */
+/** Tools recreate these automatically, so nothing is lost without them. */
 const DISPOSABLE: ReadonlySet<string> = new Set([
   '__pycache__',
   '.mypy_cache',
@@ -39,18 +39,18 @@ export const isMachineName = (name: string): boolean => MACHINE_NAMES.has(name)
 
 export const isDisposable = (name: string): boolean => DISPOSABLE.has(name)
 
-/** Many disks ignore case, and those made for Windows also dots and spaces at the end. */
+/** Many file systems ignore case, and those of Windows also ignore trailing dots and spaces. */
 export function isRepositoryName(name: string): boolean {
   return name.startsWith('.') && REPOSITORIES.has(name.toLowerCase().replace(/[. ]+$/, ''))
 }
 
-/** Whether a folder with these names in it is a virtual environment of Python or conda, which has absolute paths of its machine inside. */
+/** Whether a folder that contains these names is a Python or conda environment, which has machine-specific absolute paths. */
 export const isEnvironment = (names: readonly string[]): boolean =>
   names.includes('pyvenv.cfg') || names.includes('conda-meta')
 
-/** Whether a folder with these names in it stays on its machine. */
+/** Whether a folder that contains these names is machine-specific, and so is not copied. */
 export const isMachineFolder = (names: readonly string[]): boolean =>
   isEnvironment(names) || names.includes(CACHE_TAG)
 
-/** A folder with both of these is the data directory of a node, and has its key. */
+/** A folder with both of these files is a node's data directory, and contains the node's key. */
 export const NODE_FILES = ['identity.key', 'identity.cbor'] as const

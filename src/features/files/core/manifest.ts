@@ -59,7 +59,7 @@ function flagsOf(entry: Entry): number {
   )
 }
 
-/** The columns of a manifest. Its texts are those of all entries in a row, and so are its numbers. */
+/** The columns of a manifest. `texts` and `numbers` hold the values of all entries in sequence. */
 interface ManifestColumns {
   readonly kinds: readonly Entry['kind'][]
   readonly flags: Uint8Array
@@ -129,9 +129,9 @@ function textOf(bytes: Uint8Array): string {
   }
 }
 
-/** Checks that entries have the order of a walk. So each has its folder before it, and no two have the same path. */
+/** Checks that entries are in walk order, which ensures that each follows its parent folder and that paths are unique. */
 class WalkOrder {
-  /** The open folders, from the root. `last` is the newest name in each. */
+  /** The stack of open folders, root first. `last` is the last name seen in each. */
   private readonly open: { readonly prefix: string; last: string }[] = [{ prefix: '', last: '' }]
 
   take(path: string, isFolder: boolean): void {

@@ -1,20 +1,20 @@
 /** File names that collide, that a file system rejects, or that mark the second version of a result. */
 import { type Entry, nameOf, parentOf } from './entry.ts'
 
-/** The differences between names that a file system distinguishes. Linux usually distinguishes both, and macOS neither. */
+/** Whether a file system distinguishes names by case and by Unicode form. Linux usually does both, and macOS neither. */
 export interface DiskNames {
   readonly hasCases: boolean
-  /** An `é` can be one character, or an `e` with an accent behind it. */
+  /** Unicode normalization forms: an `é` can be one character, or an `e` followed by a combining accent. */
   readonly hasForms: boolean
 }
 
 function foldName(path: string, { hasCases, hasForms }: DiskNames): string {
   const form = hasForms ? path : path.normalize('NFD')
-  // Some characters have several lower cases, but only one after both steps.
+  // Some characters have several lowercase forms; converting to uppercase first maps them to one.
   return hasCases ? form : form.toUpperCase().toLowerCase()
 }
 
-/** Finds two paths that are one on such a disk. */
+/** Finds two paths that the given file system treats as the same. */
 export function findCollision(
   paths: Iterable<string>,
   disk: DiskNames,
@@ -30,7 +30,7 @@ export function findCollision(
   return undefined
 }
 
-/** Gives the second of two such paths the name of a conflict. The order of the entries stays. */
+/** Renames the second of two colliding paths with `conflictName`. The order of the entries is preserved. */
 export function withDistinctNames(
   entries: readonly Entry[],
   disk: DiskNames,
@@ -70,7 +70,7 @@ export function textNameOf(name: Buffer): string {
     .replace(/[\x80-\xff]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
 }
 
-/** Puts something before the extension of a name, and cuts the name before it if the whole is too long. */
+/** Inserts `added` before the extension, and truncates the stem if the name would exceed `bytesMax`. */
 function shortenedName(name: string, added: string, bytesMax: number): string {
   const [, stem = name, extension = ''] = /^(.+?)(\.[^.]{0,16})?$/s.exec(name) ?? []
   const characters = [...stem]
@@ -82,7 +82,7 @@ function shortenedName(name: string, added: string, bytesMax: number): string {
 /** A node id and the label of its attempt, and a counter if several results need the same name. */
 const ORIGIN = /\.from-[a-z0-9][a-z0-9-]*-n?[0-9]+(~[0-9]+)?(\.[^.]*)?$/
 
-/** The origin of results that have come through a keeper. */
+/** The origin label of results that were downloaded from a keeper. */
 export const KEEPER_LABEL = 'keeper-1'
 
 const NAME_BYTES_MAX = 255

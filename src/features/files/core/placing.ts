@@ -3,16 +3,16 @@
 /** How the local content relates to the result. */
 export type Relation =
   | 'same'
-  /** The result continues the content here, or the other way round, as with logs. */
+  /** One content is a prefix of the other, as with a growing log. */
   | 'beginning_of_result'
   | 'continues_result'
   | 'other'
 
-/** The version that is here now. Both answers can take long, so they are asked for only when they count. */
+/** The current local version of a file. Both checks can be slow, so they are evaluated lazily. */
 interface HereNow {
   readonly isAsSent: () => boolean
   readonly relation: () => Relation
-  /** The command has seen a version of the file, and the one here is at least as long. */
+  /** The command saw a version of the file, and the local version is at least as long. */
   readonly mayHaveGrown: boolean
 }
 
@@ -38,7 +38,7 @@ export const isSteeringName = (name: string): boolean =>
   CONFIG_FILES.has(name.toLowerCase()) || GIT_FILES.has(name.toLowerCase())
 
 /**
- * Whether such a result may be placed under its own name anyway. Many tools write a `.gitignore`, and lines without `!`
+ * Whether a result that is a config or git file may be saved under its own name. Many tools write a `.gitignore`, and lines without `!`
  * only exclude more.
  * @param here the current text of the local file.
  */
@@ -53,11 +53,11 @@ export function isHarmless(name: string, here: string | undefined, result: strin
 const isLines = (text: string): boolean => text.endsWith('\n') && !text.includes('\0')
 
 /**
- * Adds the lines that a command has appended to a version to which others have appended, too. Results arrive in any order, so the
- * lines that the command has seen need not stand together there.
- * @param seenChars the length of the text that the command has seen, with which `result` begins.
- * @param mayOverlap `current` may have the first of the new lines already, from an earlier download.
- * @returns `undefined` unless both only have whole lines more.
+ * Merges the lines that a command appended into a version to which others have also appended. Results arrive in any order, so the lines
+ * that the command saw need not be contiguous in `current`.
+ * @param seenChars the length of the text that the command saw, which is a prefix of `result`.
+ * @param mayOverlap `current` may already have the first new lines, from an earlier download.
+ * @returns `undefined` unless both versions only add whole lines.
  */
 export function mergeAppended(
   current: string,

@@ -12,12 +12,12 @@ import { isConflictName } from './names.ts'
 /** Why a name is not uploaded. */
 export interface LeftOutReason {
   readonly because: 'machine' | 'ignored'
-  /** The file that names it, and its line. */
+  /** The ignore file that excludes the name, and the matching line. */
   readonly by?: string
   readonly pattern?: string
 }
 
-/** The ignore files of one folder, the weakest first. */
+/** The ignore files of one folder, lowest precedence first. */
 export interface IgnoreFiles {
   readonly git: readonly IgnoreFile[]
   readonly populi: readonly IgnoreFile[]
@@ -25,25 +25,25 @@ export interface IgnoreFiles {
 
 interface PlacedFile {
   readonly file: IgnoreFile
-  /** Length of the path of its folder. */
+  /** The length of the path of the folder that contains the ignore file. */
   readonly base: number
 }
 
 interface Place {
-  /** A byte string that is empty or ends with a slash. It begins at the folder with the first ignore files. */
+  /** A byte string that is empty or ends with a slash, relative to the folder with the outermost ignore files. */
   readonly path: string
   readonly git: readonly PlacedFile[]
   readonly populi: readonly PlacedFile[]
   /** The paths of `--with`. */
   readonly asked: PlacedFile
-  /** Set below a path of `--with`. There, `.gitignore` does not count. */
+  /** Set below a `--with` path, where `.gitignore` does not apply. */
   readonly isAsked: boolean
   /** Set in an excluded folder that is entered only for a path below it. */
   readonly inherited: LeftOutReason | undefined
 }
 
 export const MACHINE: LeftOutReason = { because: 'machine' }
-/** A name such as `notes.from-attic-98.md`. No file names it. */
+/** The reason for a conflict copy such as `notes.from-attic-98.md`, which is excluded without an ignore file. */
 const SECOND_VERSION: LeftOutReason = { because: 'ignored' }
 
 export class FolderRules {
@@ -54,8 +54,8 @@ export class FolderRules {
   }
 
   /**
-   * `levels` has the ignore files of the folder, and before it those of the folders above it, up to the root of its repository. `names` are the names
-   * of the folders on that way. `asked` names what is uploaded although `.gitignore` names it.
+   * `levels` has the ignore files of each folder from the repository root down to this folder, and `names` the folder names along that
+   * path. `asked` lists what is uploaded even though `.gitignore` excludes it.
    */
   static of(levels: readonly IgnoreFiles[], names: readonly string[], asked: IgnoreFile): FolderRules {
     const [first, ...others] = levels
@@ -73,7 +73,7 @@ export class FolderRules {
     }, start)
   }
 
-  /** In a folder that its repository ignores, the rules from above would leave out everything, as with a repository for the settings of a user. */
+  /** Drops the inherited rules, which would exclude everything in a folder that its repository (such as one for dotfiles) ignores. */
   private withoutFiles(): FolderRules {
     return new FolderRules({ ...this.place, git: [], populi: [] })
   }
@@ -94,7 +94,7 @@ export class FolderRules {
     return decision === 'goes' ? undefined : decision
   }
 
-  /** Whether `--with` names this very path, or with `below` one in it. */
+  /** Whether `--with` names exactly this path or, with `below`, a path inside it. */
   isSpelledOut(name: string, below: boolean): boolean {
     const { file, base } = this.place.asked
     return file.rules.length > 0 && file.spellsOut((this.place.path + toBytes(name)).slice(base), below)
@@ -108,7 +108,7 @@ export class FolderRules {
     )
   }
 
-  /** The rules in a folder below. `reason` is what `reasonAgainst` returned for it. */
+  /** Returns the rules for a subfolder. `reason` is what `reasonAgainst` returned for that subfolder. */
   enter(name: string, files: IgnoreFiles, reason?: LeftOutReason): FolderRules {
     const { git, populi, asked, isAsked } = this.place
     const bytes = toBytes(name)
@@ -131,7 +131,7 @@ const placed = (files: readonly IgnoreFile[], base: number): PlacedFile[] =>
 const isNamed = ({ file, base }: PlacedFile, name: string, path: string, isFolder: boolean): boolean =>
   file.rules.length > 0 && path.length > base && file.ruleFor(name, path.slice(base), isFolder) !== undefined
 
-/** The ignore file that is nearest to the name decides. Undefined: none of them names it. */
+/** The nearest ignore file with a matching rule decides. Returns undefined if none matches. */
 function decide(
   files: readonly PlacedFile[],
   name: string,

@@ -47,7 +47,7 @@ export class CheckpointFetcher {
     this.stopPolling()
   }
 
-  /** Fetches what the last attempt that has ended had completed, if its worker is there. */
+  /** Fetches the complete checkpoints of the last ended attempt, if its worker is connected. */
   readonly catchUp = async (record: TaskRecord): Promise<void> => {
     const { taskId, earlier = [], folder } = record
     while (this.busy.has(taskId)) await this.busy.get(taskId)

@@ -61,19 +61,19 @@ export class Copies {
       }
       await this.follow({ id, source, target, path: from.path, to: to.path }, recorded, signal)
     } finally {
-      // A node that does not hear it ends the copy when it is not asked any more.
+      // If this request is lost, the target ends the copy once the polls stop.
       rpc.request(target, END_COPY, { id }, TIMEOUT_MS).catch(() => undefined)
       withdraw()
     }
   }
 
-  /** The name of a machine comes before the id of a task. */
+  /** A machine name takes precedence over a task id. */
   private async resolved(end: End, use: 'source' | 'target'): Promise<End> {
     if (end.node === undefined || this.init.peerOf(end.node) !== undefined) return end
     return (await this.init.inTask(end.node, end.path, use)) ?? end
   }
 
-  /** Polls the target. If the target was restarted, the poll starts the copy again at the same place. */
+  /** Polls the target. If the target has restarted, the poll restarts the copy with the same destination path. */
   private async follow(copy: Copy, report: Report, signal: AbortSignal): Promise<void> {
     const { source, target } = copy
     let place: string | undefined
@@ -99,7 +99,7 @@ export class Copies {
     }
   }
 
-  /** @returns `undefined` when the target cannot be reached, and may be back soon. @param heardAt its last answer. */
+  /** @returns `undefined` when the target is unreachable but may be back soon. @param heardAt the time of the target's last answer. */
   private async ask(
     { id, source, target, path, to }: Copy,
     place: string | undefined,

@@ -1,6 +1,6 @@
 /**
- * Copies to this machine, for its own user and for other nodes. A job lasts as long as its node polls it. Polling a job
- * that has ended starts it again, and only the missing data is transferred.
+ * Copies to this machine, for its own user and for other nodes. A job lasts as long as the requesting node polls it. Polling a job that
+ * has ended starts it again, and only the missing data is transferred.
  */
 
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId, toCodedError } from '../../../base/index.ts'
@@ -89,7 +89,7 @@ export class CopyJobs {
   private check(key: string, from: PeerId): void {
     const job = this.jobs.get(key)
     const refusal = this.refusal(from, true)
-    // The job stays, so that its node hears why it has ended.
+    // The job is kept, so that the requesting node's next poll gets the reason why it ended.
     if (refusal !== undefined) job?.copy.stop(refusal)
     const unaskedMs = this.init.scheduler.now() - (job?.askedAt ?? 0)
     if (unaskedMs > LIMITS.copyUnaskedMsMax) this.end(key, cancelled())
@@ -183,7 +183,7 @@ class IncomingCopy {
     } catch (thrown) {
       const error = toCodedError(thrown)
       const isOver = scheduler.now() - this.heardAt > LIMITS.copySilenceMsMax
-      // A copy that cannot even begin needs its user.
+      // A copy that fails before it has started is reported to the user instead of retried.
       const hasBegun = this.state.progress !== undefined || this.job.place !== undefined
       if (signal.aborted || isOver || !hasBegun || !isLostLink(error)) throw error
     }

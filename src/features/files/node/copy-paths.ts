@@ -1,4 +1,4 @@
-/** Paths of `populi cp` on the machine that has them. */
+/** Resolves the source and target paths of `populi cp` on the local file system. */
 import { realpath, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, dirname, join, posix, resolve } from 'node:path'
@@ -11,7 +11,7 @@ function pathHere(typed: string): string {
 }
 
 interface Found {
-  /** Without symbolic links. */
+  /** The real path, with symbolic links resolved. */
   readonly path: string
   readonly name: string
   readonly isFolder: boolean
@@ -48,12 +48,13 @@ async function placeOfCopy(
   throw new CodedError('files.no_target', { node, path: dirname(place) })
 }
 
-/** Whether `placeOfCopy` has taken the target itself for the copy, where `scp -r` would copy into it. */
+/** Whether `placeOfCopy` chose to update the target itself, where `scp -r` would copy into it. */
 export const isRenewal = (typed: string, place: string, name: string): boolean =>
   pathHere(typed) === place && basename(place) === name
 
 /**
- * The source says what the copy is called, and could so choose where it lands. Only `~`, `.` and `..` have a name that this machine cannot know.
+ * Validates the name that the source node reports, which could otherwise redirect the copy. Only for `~`, `.` and `..` is the expected
+ * name unknown here.
  * @throws CodedError `wire.malformed`
  */
 export function requireNameOf(typed: string, name: string): void {

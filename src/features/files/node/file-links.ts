@@ -23,7 +23,7 @@ export async function askForFiles(links: FileLinks, peer: PeerId, tree: TreeRequ
   return (await askForPath(links, peer, tree)).from
 }
 
-/** The same with what the node says of the tree. */
+/** Like `askForFiles`, but also returns the node's metadata about the tree. */
 export async function askForPath(
   links: FileLinks,
   peer: PeerId,
@@ -50,12 +50,12 @@ export async function sourceAt(
   return { ...served, hosts: [host], tunnelPort }
 }
 
-/** Says that the tree has arrived, and is needed no more. Without this message, it is deleted later. */
+/** Notifies the peer that the tree has arrived and is no longer needed. Without this message, the peer deletes it later. */
 export function releaseFiles(links: FileLinks, peer: PeerId, tree: TreeRequest): void {
   dropFiles(links, peer, tree).catch(() => undefined)
 }
 
-/** The same when the answer counts. @throws CodedError of that node, `net.*` */
+/** Like `releaseFiles`, but waits for the answer. @throws CodedError of that node, `net.*` */
 export async function dropFiles({ rpc }: FileLinks, peer: PeerId, tree: TreeRequest): Promise<void> {
   await rpc.request(peer, RELEASE, tree, RELEASE_TIMEOUT_MS)
 }

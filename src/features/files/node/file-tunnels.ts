@@ -59,7 +59,7 @@ export class FileTunnels {
         reset(socket)
       }
     } catch {
-      // The files process reports that no way has worked.
+      // The files process reports the error once all routes have failed.
       reset(socket)
     }
   }

@@ -30,7 +30,7 @@ import type { FilesClient, GitState, HomeRequest, ScanSummary, Source } from '..
 import { askForFiles, dropFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 
-/** Ten minutes. */
+/** Ten minutes of retries. */
 const RELEASE_TRIES_MAX = 60
 const DOWNLOAD_RETRY_MS = 30_000
 const RELEASE_AGAIN_MS = 10_000
@@ -51,9 +51,9 @@ interface HomeFilesInit extends FileLinks {
 
 /** The free space for files on other nodes. */
 export interface FreeSpaces {
-  /** According to the record of the node. */
+  /** The free space advertised in the node's record. */
   told(node: string): number | undefined
-  /** The node measures it. */
+  /** Asks the node to measure its free space. */
   ask(node: string): Promise<number>
 }
 
@@ -66,7 +66,7 @@ export class HomeFiles implements ResultDownloads {
 
   /**
    * Scans the folder of a new task, and records its current state.
-   * @returns the request with the names of the task. `sent` is missing without a folder.
+   * @returns the request with the task's id and idempotency key in `names`. `sent` is missing without a folder.
    * @throws CodedError `files.stays_here`, `files.no_room_there`, …
    */
   async scan(
@@ -94,7 +94,7 @@ export class HomeFiles implements ResultDownloads {
       .map(([first]) => this.init.recordOf(`${first}` as TaskId))
       .find((one) => one && writesInto(one, path))
     const followsEdits = nested !== undefined || folder.followsEdits
-    // An earlier task may make what `--with` names.
+    // A `--with` path need not exist yet, because an earlier task may create it.
     const isLater = request.after !== undefined
     const start = startOf(argv, folder)
     const seen = await client.scan({
@@ -119,7 +119,7 @@ export class HomeFiles implements ResultDownloads {
     try {
       if (seen.hasStart !== true && !isLater) requireStart(start, folder, seen)
       const folderBytes = await this.sizeFor(on, seen.bytes)
-      // The machine that has made them has them.
+      // Paths created only on the target machine are already there, so they are not reported as left out.
       const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
       const warnings = [
         ...(seen.warnings ?? []),
@@ -143,7 +143,7 @@ export class HomeFiles implements ResultDownloads {
     }
   }
 
-  /** The same for a command that is not run. Nothing is remembered. @throws as `look`. */
+  /** Like `scan`, for a dry run: nothing is stored. @throws as `scan`. */
   async measure(asked: RunRequest): Promise<RunRequest> {
     const { request } = await this.scan(asked, true)
     if (request.names !== undefined) await this.init.client.forget({ task: request.names.taskId })
@@ -157,7 +157,7 @@ export class HomeFiles implements ResultDownloads {
   private async sizeFor(node: string | undefined, bytes: number): Promise<number | undefined> {
     const { freeSpaces } = this.init
     if (node === undefined || bytes <= (freeSpaces.told(node) ?? bytes)) return bytes
-    // Placement has other reasons against a node that does not answer, and they may be temporary.
+    // Assume that the folder fits: placement rejects an unresponsive node for other reasons, which may be temporary.
     const space = await freeSpaces.ask(node).catch(() => bytes)
     if (bytes <= space) return undefined
     throw new CodedError('files.no_room_there', { node, room: sizeText(space), needed: sizeText(bytes) })
@@ -227,7 +227,7 @@ export class HomeFiles implements ResultDownloads {
       askForFiles(this.init, peer, { kind, execution }).catch(unlessForgotten)
     const from = (await ask('made')) ?? (await ask('held'))
     if (from === undefined) return undefined
-    // A pool asks when a call has ended, so these files are results like any other.
+    // A pool fetches files after each call has ended, so they are final results rather than interim ones.
     const isInterim = record.folder?.snapshot === undefined
     const request = {
       ...originOf(record, attempt),
@@ -268,7 +268,7 @@ export class HomeFiles implements ResultDownloads {
   forget(record: TaskRecord): void {
     const { attempt, taskId } = record
     if (attempt !== undefined) this.releaseAt(attempt.peer, resultsIdOf(record, attempt))
-    // A member has nothing here but the snapshot of its array.
+    // An array member has no local files to delete: it only uses the snapshot of its array.
     if (record.partOf && !record.folder?.followsChanges && !filesOf(record.work)?.checkpoint) return
     this.init.client.forget({ task: taskId }).catch(this.notDeleted)
   }
@@ -276,7 +276,7 @@ export class HomeFiles implements ResultDownloads {
   private readonly notDeleted = (thrown: unknown): void =>
     this.init.logger.warn({ err: toCodedError(thrown) }, 'files of an ended task were not deleted')
 
-  /** A worker that does not hear this keeps the results for a month. */
+  /** Retries, because a worker that misses the release keeps the results for a month. */
   private releaseAt(peer: PeerId, execution: string, triesLeft = RELEASE_TRIES_MAX): void {
     const { logger, scheduler } = this.init
     dropFiles(this.init, peer, { kind: 'held', execution, isHome: true }).catch((thrown: unknown) => {
@@ -297,7 +297,7 @@ function originOf(
     task,
     partOf,
     ...(folder?.snapshot && { poolCopy: `${filesOf(work)?.shared ?? task} ${node}` }),
-    // The next round of a group begins anew, unless it has checkpoints.
+    // The next round of a group starts from scratch, unless it has checkpoints.
     submission: isMember(work) && filesOf(work)?.checkpoint === undefined ? task : partOf,
     folder: present(folder, 'the folder of the task').path,
     node,
@@ -305,7 +305,7 @@ function originOf(
   }
 }
 
-/** The first and last ids of some tasks with their members, and of their ancestors. */
+/** The id ranges (first, last) that cover the tasks, their array or group members, and their ancestors. */
 function rangesOf(tasks: readonly TaskView[]): readonly (readonly [number, number])[] {
   const ranges = tasks.flatMap(({ taskId, folder, array, members = [] }) => [
     ...(folder?.after ?? []),
@@ -331,7 +331,7 @@ function unlessForgotten(thrown: unknown): undefined {
 
 type Folder = NonNullable<RunRequest['folder']>
 
-/** Other programs are found in `PATH` of the worker. The folder in which the command starts must be there in any case. */
+/** The path that must be uploaded: the program if given as a relative path (others come from the worker's `PATH`), else the working folder. */
 function startOf([program = '']: readonly string[], { inside = '' }: Folder): string {
   return join(inside, program.includes('/') && !isAbsolute(program) ? program : '')
 }
@@ -339,7 +339,7 @@ function startOf([program = '']: readonly string[], { inside = '' }: Folder): st
 /** @throws CodedError `files.of_this_machine`, `files.stays_here` when the command needs something that is not uploaded. */
 function requireStart(needed: string, { inside: start = '', setup }: Folder, { leftOut }: ScanSummary): void {
   const stays = leftOut.find(({ path }) => needed === path || needed.startsWith(`${path}/`))
-  // A setup can make a virtual environment there, and an earlier command may have filled a cache or a kept path.
+  // The path may exist on the worker: a setup can create a virtual environment, and an earlier command a cache or a kept path.
   const isMade = stays?.because === 'machine' && (setup !== undefined || stays.by !== undefined)
   if (stays === undefined || isMade) return
   const path = relative(`/${start}`, `/${stays.path}`) || '.'

@@ -165,7 +165,7 @@ function serveTaskFiles(
   serveCheckpoints(parts, checkpointsOf)
 }
 
-/** Files are served where the node listens, and leave a path when the node does. */
+/** Serves files on the node's listen addresses, and moves transfers off a network path when the node's connection leaves it. */
 function followNetwork({ listening, network }: Host, client: FilesClient): void {
   listening.onPeerHosts((hosts) => client.listenOn(hosts))
   const hosts = new Map<PeerId, string>()
@@ -218,7 +218,7 @@ const tasksWithFiles = (records: readonly TaskRecord[]): readonly TaskId[] =>
     .filter(({ folder, state }) => folder !== undefined && (folder.home?.state !== 'home' || !isFinal(state)))
     .flatMap(({ taskId, partOf, folder }) => [taskId, partOf ?? folder?.snapshot ?? taskId])
 
-/** Results that nobody has fetched do not expire unannounced. */
+/** Warns about unfetched results that expire soon. */
 function unfetchedCautions(views: readonly TaskView[], nowUnixMs: number): readonly string[] {
   const tasks = views.flatMap(({ taskId, partOf, folder, state, endedUnixMs = 0 }) => {
     const leftMs =

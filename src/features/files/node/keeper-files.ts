@@ -1,4 +1,4 @@
-/** The files of a task that is handed over: the upload to its keeper, and the download of the results that have gathered there. */
+/** The files of a task that is handed to a keeper: the upload to the keeper, and the download of the results collected there. */
 
 import {
   CodedError,
@@ -25,7 +25,7 @@ interface Upload {
   readonly name: string
   readonly spared: readonly string[]
   readonly wanted: readonly string[]
-  /** Otherwise the owner expects a copy of its folder, as in version 0.3. */
+  /** If false, the owner expects the keeper to hold a copy of its folder, as in version 0.3. */
   readonly isSnapshot: boolean
 }
 
@@ -37,14 +37,14 @@ export class KeeperFiles {
   handed: () => readonly TaskId[] = () => []
   /** See `TaskInputs`. */
   catchUp: (folder: string) => Promise<readonly string[]> = async () => []
-  /** The ids of the copies that uploads go to. */
+  /** The ids of the folder copies that are receiving an upload. */
   readonly updating = new Set<string>()
 
   constructor(init: FileLinks & { readonly client: FilesClient }) {
     this.init = init
   }
 
-  /** At the keeper. `use` gets the folder of the copy, which is not deleted until it has settled. */
+  /** Runs on the keeper. `use` gets the copy's folder, which is not deleted until the promise of `use` has settled. */
   async receive<Result>(
     { owner, taskId, workspace, name, spared, wanted, isSnapshot }: Upload,
     report: (progress: FilesProgress) => void,
@@ -70,7 +70,7 @@ export class KeeperFiles {
     }
   }
 
-  /** @param task counts as the maker of the results. @throws CodedError */
+  /** @param task the task to which the results are attributed. @throws CodedError */
   async download(
     keeper: { readonly peer: PeerId; readonly name: NodeId },
     {
@@ -107,7 +107,7 @@ export class KeeperFiles {
     return all
   }
 
-  /** At the keeper: whether `receive` has given this folder for a snapshot. */
+  /** On the keeper: whether `receive` created this folder for a snapshot. */
   isSnapshot(folder: string): boolean {
     return folder.split('/').at(-3) === 'kept-for'
   }

@@ -13,7 +13,7 @@ import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
 import { taskOfResults } from './results-id.ts'
 import { ownerOf, type WorkerFiles } from './worker-files.ts'
 
-/** The first poll waits until the node has settled after its start. */
+/** The first cleanup waits until the node has finished starting up. */
 const FIRST_POLL_MS = 60_000
 const POLL_EVERY_MS = 3_600_000
 /** A large folder takes a while to be measured. */
@@ -33,7 +33,7 @@ interface KeptByNodesInit extends OtherNodesInit {
   /** The tasks of this node whose results have not been downloaded yet. */
   readonly openTasks: () => readonly TaskId[]
   readonly unfinishedTasks: () => readonly TaskId[]
-  /** The keeper's copies that tasks need, by their folders or ids. */
+  /** The folders or ids of the keeper's copies that tasks still need. */
   readonly foldersInUse?: () => readonly string[]
 }
 
@@ -86,7 +86,7 @@ export class KeptByNodes {
     return { copies: done?.copies ?? 0, bytes: done?.bytes ?? 0 }
   }
 
-  /** A task with files has ended here. */
+  /** Called when a task with files ends on this node, which may free space. */
   taskEnded(): void {
     if (!this.mayGrow || this.isMeasuringSoon) return
     this.isMeasuringSoon = true

@@ -8,10 +8,10 @@ import { progressSchema, servedSchema } from '../process/index.ts'
 import { keptSchema } from '../spec.ts'
 
 const id = z.string().min(1).max(LIMITS.idBytesMax)
-/** As a person has typed it. */
+/** A path as the user entered it, not yet resolved. */
 const path = z.string().max(LIMITS.copyPathCharsMax)
 
-/** One name and no path, because it becomes a part of one. */
+/** A single file name without slashes, because it is joined into a path. */
 const name = z
   .string()
   .max(LIMITS.fileNameBytesMax)
@@ -36,27 +36,27 @@ const checkpointsAnswer = z.object({
 })
 
 const treeRequest = z.discriminatedUnion('kind', [
-  /** The folder that is uploaded with a task of the asked node. `ended` has executions whose reports this request may overtake. */
+  /** The folder uploaded with a task of the serving node. `ended` lists executions whose end reports may arrive after this request. */
   z.object({
     kind: z.literal('sent'),
     task: id,
     ended: z.array(id).max(LIMITS.workspaceCopiesMax).optional(),
   }),
-  /** The next result that the asked keeper has for a folder of the asking node, which has placed `after`. */
+  /** The keeper's next result for a folder of the requesting node. `after` is the last result that the requester has stored. */
   z.object({ kind: z.literal('pending'), workspace: id, after: id.optional() }),
-  /** The results of an execution on the asked node. */
+  /** The results of an execution on the serving node. */
   z.object({ kind: z.literal('held'), execution: id, isHome: z.boolean().optional() }),
-  /** The same while it runs. */
+  /** The results of a running execution so far. */
   z.object({ kind: z.literal('made'), execution: id }),
-  /** Its complete checkpoints. */
+  /** The complete checkpoints of an execution. */
   z.object({ kind: z.literal('complete'), execution: id, below: inside }),
-  /** Version 0.2: one checkpoint of a running execution at the asked node. */
+  /** Version 0.2: one checkpoint of a running execution on the serving node. */
   z.object({ kind: z.literal('checkpoint'), execution: id, name }),
-  /** The checkpoints that the asked node has kept for a task of its own. */
+  /** The checkpoints that the serving node stores for a task that it submitted. */
   z.object({ kind: z.literal('checkpoints'), task: id }),
-  /** The results in the asked keeper's copy of a folder of the asking node. `hash` acknowledges a download. */
+  /** The results in the keeper's copy of the requesting node's folder. `hash` acknowledges a download. */
   z.object({ kind: z.literal('gathered'), workspace: id, hash: id.optional() }),
-  /** A file or folder of the asked node. `copy` names the copy for which it is needed. */
+  /** A file or folder on the serving node. `copy` is the id of the `populi cp` operation. */
   z.object({ kind: z.literal('path'), path, copy: id }),
 ])
 export type TreeRequest = z.output<typeof treeRequest>
@@ -64,10 +64,10 @@ export type PathRequest = Extract<TreeRequest, { kind: 'path' }>
 
 const serveAnswer = z.object({
   ...servedSchema.shape,
-  /** The last name of a path, and whether it is a folder. */
+  /** The base name of the path, and whether it is a folder. */
   name: name.optional(),
   isFolder: z.boolean().optional(),
-  /** For the folder of a task: sentences for its output, and the execution with whose files it goes on. */
+  /** For a task's folder: warnings for the task's output, and the execution from whose files the task resumes. */
   warnings: z.array(z.string()).max(LIMITS.folderWarningsMax).optional(),
   resumes: id.optional(),
 })
@@ -79,7 +79,7 @@ const copyRequest = z.object({
   from: id,
   path,
   to: path,
-  /** Where the copy lies, as an earlier answer has said. */
+  /** The destination path, as returned in an earlier answer. */
   place: path.optional(),
 })
 export type CopyJob = z.output<typeof copyRequest>
@@ -112,32 +112,32 @@ export const TREE_ROLES = {
   pending: ADMIN,
   /** Any file, for `populi cp`. */
   path: ADMIN,
-  /** A file that the user of the asked machine is copying to the asking one. */
+  /** A file that the serving machine's user is copying to the requesting machine. */
   'given path': ALL,
 } as const satisfies Record<string, Roles>
 
-/** Goes to the node that has the files. */
+/** Asks the node that has the files to serve them. */
 export const SERVE = peerRequest('files.serve', {
   roles: ALL,
   isIdempotent: true,
   input: treeRequest,
   output: serveAnswer,
 })
-/** Says that the asking node has the files now. */
+/** Confirms that the requesting node has received the files. */
 export const RELEASE = peerRequest('files.release', { roles: ALL, input: treeRequest, output: NO_FIELDS })
-/** Asks a worker where a path of an execution lies. */
+/** Asks a worker to resolve a path of an execution to its location on disk. */
 export const LOCATE = peerRequest('files.locate', {
   roles: ADMIN,
   input: locateRequest,
   output: z.object({ path }),
 })
-/** Goes to a worker of version 0.2, or comes from such a submitter. */
+/** Lists checkpoints. Used only if the worker or the submitter runs version 0.2. */
 export const CHECKPOINTS = peerRequest('files.checkpoints', {
   roles: GIVES,
   input: z.object({ execution: id }),
   output: checkpointsAnswer,
 })
-/** Goes to the node that receives files by `populi cp`. A repeated request asks for the progress. */
+/** Sent to the target node of `populi cp`. Repeating the request polls the progress. */
 export const COPY = peerRequest('files.copy', {
   roles: ADMIN,
   isIdempotent: true,
@@ -156,5 +156,5 @@ export const KEPT = peerRequest('files.kept', {
   output: keptSchema,
 })
 
-/** Leads to the files process, which authenticates its clients itself. */
+/** A stream to the files process, which authenticates its clients itself. */
 export const FILES_STREAM: StreamKind = { name: 'files', roles: ALL, header: 'populi-files-tls' }

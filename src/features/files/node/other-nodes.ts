@@ -1,4 +1,4 @@
-/** The nodes whose files this one uses. */
+/** Resolves node names, and checks that this node may access their files. */
 
 import { CodedError, type NodeId, type PeerId } from '../../../base/index.ts'
 import { type RuleContext, refusalToUse, type Transport } from '../../../node/index.ts'
@@ -7,7 +7,7 @@ export interface OtherNodesInit extends RuleContext {
   readonly transport: Transport
   readonly peerOf: (node: string) => PeerId | undefined
   readonly noSuchNode: (node: string) => CodedError
-  /** Whether the node is known to run a version that gives and takes no files. */
+  /** Whether the node is known to run a version without file transfers. */
   readonly isTooOld: (peer: PeerId) => boolean
 }
 
@@ -18,7 +18,7 @@ export class OtherNodes {
     this.init = init
   }
 
-  /** @param node absent for this one. @throws CodedError `task.no_such_node` */
+  /** @param node `undefined` for the local node. @throws CodedError `task.no_such_node` */
   at(node: string | undefined): PeerId {
     if (node === undefined) return this.init.transport.self
     const peer = this.init.peerOf(node)
@@ -35,7 +35,7 @@ export class OtherNodes {
     if (isTooOld(peer)) throw new CodedError('files.too_old', { node: this.nameOf(peer) })
   }
 
-  /** @param isOpen whether the use has begun. @throws CodedError `files.off_here`, `files.barred` */
+  /** @param isOpen whether the access is already in progress. @throws CodedError `files.off_here`, `files.barred` */
   requireAllowed(peer: PeerId, isOpen: boolean): void {
     const isHere = peer === this.init.transport.self
     const refusal = isHere ? undefined : refusalToUse(this.init, 'files', peer, isOpen)

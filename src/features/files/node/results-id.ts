@@ -14,5 +14,5 @@ export function resultsIdOf(
   return `${taskId}-${attemptLabel(attempt)}-${proof}`
 }
 
-/** The task whose results have this name. The rest of the name is a secret. */
+/** Extracts the task id from a results id. The rest of the results id is secret. */
 export const taskOfResults = (id: string): TaskId => (id.split('-', 1)[0] ?? '') as TaskId

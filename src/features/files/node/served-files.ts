@@ -1,4 +1,4 @@
-/** Answers nodes that want files of this one: workers that run a task of it, submitters of tasks that ran here, and `populi cp`. */
+/** Serves this node's files to the workers of its tasks, to the submitters of tasks that ran here, and to `populi cp`. */
 
 import { join } from 'node:path'
 import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
@@ -20,17 +20,17 @@ interface ServedFilesInit {
   readonly client: FilesClient
   readonly paths: ServedPaths
   readonly inputs: Pick<TaskInputs, 'serve'>
-  /** The submitter has the results of an execution. */
+  /** Called when the submitter has received the results of an execution. */
   readonly onReleased: (execution: string) => void
   /** The keeper to which this node is handing the task. */
   readonly keeperOf?: (task: string) => PeerId | undefined
   /** Where a running execution has its checkpoints. */
   readonly checkpointsOf: (execution: string) => string | undefined
-  /** The copy of a running execution whose submitter is no admin, and may read nothing else here. */
+  /** The folder copy of a running execution whose submitter is not an admin, and so may read only that copy. */
   readonly guestCopyOf?: (execution: string) => string | undefined
-  /** Whether an execution of this incarnation of the node has a copy. */
+  /** Whether the execution has taken a folder copy since this node last started. */
   readonly isAtWork: (execution: string) => boolean
-  /** Fetches the last checkpoints of the attempt before. */
+  /** Fetches the latest checkpoints of the previous attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
   /** @throws CodedError `task.unknown` */
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
@@ -45,7 +45,7 @@ export function serveFiles(init: ServedFilesInit): void {
     if (refusal !== undefined) throw refusal
   }
   const refuse = (from: PeerId, tree: TaskTree): void => {
-    // Only the submitter of an execution can name it.
+    // No check is needed: only the submitter knows the id of an execution's results.
     if ('execution' in tree || 'workspace' in tree) return
     if (tree.kind === 'sent' && init.keeperOf?.(tree.task) === from) return
     const { state, attempt, folder } = findTask(taskId(tree.task)).task.record
@@ -107,6 +107,6 @@ function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' }>, from: PeerId): T
   return tree.kind === 'held' ? { kind: 'held', execution: tree.execution } : tree
 }
 
-/** A node can release only what was served to it, also when a short task has ended before its release arrives. */
+/** The key includes the peer, so a node can release only what was served to it, even after a short task has ended. */
 const keyOf = (tree: TaskTree, from: PeerId): string =>
   JSON.stringify([from, tree.kind === 'checkpoint' ? tree : plain(tree, from)])

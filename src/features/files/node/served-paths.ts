@@ -27,7 +27,7 @@ interface ServedPathsInit extends RuleContext {
 interface Offer {
   readonly peer: PeerId
   readonly stopChecks: StopTimer
-  /** Names the served tree, when it has been read. Several copies of the same path share it. */
+  /** The id of the served tree, set once it has been scanned. Copies of the same path share the tree. */
   id: string | undefined
 }
 
@@ -39,14 +39,14 @@ export class ServedPaths {
 
   constructor(init: ServedPathsInit) {
     this.init = init
-    // The receiver asks again, and then gets the files as they are at that time.
+    // Withdraws the offers to a disconnected peer. The peer asks again, and gets the files in their state at that time.
     init.transport.onPeer(({ type, peer }) => {
       if (type !== 'disconnected') return
       for (const [key, offer] of [...this.offers]) if (offer.peer === peer) this.withdraw(key)
     })
   }
 
-  /** Lets `peer` read a path for one copy. @returns what ends that. */
+  /** Lets `peer` read a path for one copy. @returns a function that revokes the permission. */
   allow(peer: PeerId, { copy, path }: Omit<PathRequest, 'kind'>): () => void {
     const key = keyOf(peer, copy)
     this.outgoing.set(key, path)
@@ -139,7 +139,7 @@ export class ServedPaths {
   /** Another copy of the same path may need the tree. */
   private endUnused(id: string): void {
     const isShared = [...this.offers.values()].some((offer) => offer.id === id)
-    // When the files process has ended, nothing is served any more.
+    // A failure is harmless: a files process that has exited serves nothing.
     if (!isShared) this.init.client.stopServing(id).catch(() => undefined)
   }
 }

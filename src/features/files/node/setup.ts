@@ -37,7 +37,7 @@ unset POPULI_SETUP POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
 exec "$@"
 `
 
-/** @param folder the copy. @returns the command itself when nothing has changed since its last setup. */
+/** @param folder the folder copy. @returns the command preceded by its setup, or unmodified if nothing changed since the last setup. */
 export function afterSetup(
   command: Command,
   folder: string,
@@ -70,13 +70,13 @@ export const hasSetupEnded = (folder: string): boolean =>
 /** Only a file that exists can be mounted into a container or sandbox. */
 export function existingSetupFile(folder: string): string {
   const file = setupFileOf(folder)
-  // The last command may have taken the permissions away.
+  // The last command may have removed the file's permissions.
   if (existsSync(file)) chmodSync(file, 0o600)
   appendFileSync(file, '')
   return file
 }
 
-/** The inputs may have been changed and changed back. If a setup ran on another machine in between, its files have been uploaded since. */
+/** Detects inputs that were changed and reverted: a setup may have run on another machine in between, and its files been uploaded here. */
 function isReplaced(folder: string, made: readonly string[], when: readonly string[]): boolean {
   const setupMs = statOf(setupFileOf(folder))?.mtimeMs ?? 0
   const isNewer = (path: string, time: 'mtimeMs' | 'ctimeMs'): boolean => {
@@ -89,10 +89,10 @@ function isReplaced(folder: string, made: readonly string[], when: readonly stri
   )
 }
 
-/** Also of a link that leads nowhere. */
+/** Uses `lstat`, so that dangling links are found too. */
 const statOf = (path: string): Stats | undefined => tryRead(() => lstatSync(path))
 
-/** Empty unless it is a file in the folder. A guest could otherwise name the node's key, or a pipe that blocks the node. */
+/** Reads only regular files inside the folder, or a guest could name the node's key or a pipe that blocks the node. Empty otherwise. */
 function contentIn(folder: string, path: string): Buffer {
   const content = tryRead(() => {
     const real = realpathSync(join(folder, path))

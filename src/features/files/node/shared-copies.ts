@@ -1,4 +1,4 @@
-/** `--shared-folder`: the first member of an array fills a copy, others join it, and the last one to leave has the results of all. */
+/** `--shared-folder`: the first array member fills a folder copy, others join it, and the last to leave collects all results. */
 
 import type { ExecutionId } from '../../../base/index.ts'
 import { executionIdOf, type Scheduler, sleep } from '../../../node/index.ts'
@@ -26,7 +26,7 @@ export class SharedCopies {
     this.init = init
   }
 
-  /** A command that shares nothing only calls `fill`. */
+  /** Without `--shared-folder`, this only calls `fill`. */
   async enter(record: OfferRecord, signal: AbortSignal, fill: () => Promise<Filled>): Promise<Filled> {
     const { shared, setup } = (record.work && filesOf(record.work)) ?? {}
     if (shared === undefined) return fill()
@@ -36,7 +36,7 @@ export class SharedCopies {
         signal.throwIfAborted()
         const others = this.of(array)
         const first = others.find(({ hasStarted }) => hasStarted)
-        // The first member runs the setup alone.
+        // The other array members wait until the first has finished the setup.
         if (others.length > 0 && (first === undefined || (setup && !hasSetupEnded(first.copy.folder))))
           return undefined
         if (first) await this.init.client.call('join', { execution, beside: first.execution })
@@ -53,7 +53,7 @@ export class SharedCopies {
     if (member !== undefined) member.hasStarted = true
   }
 
-  /** A member that never starts reports no results, so it must not be left alone with those of others. */
+  /** Waits for array members that have not started: one that never starts reports no results, so it must not be the last to leave. */
   leave<Result>(record: OfferRecord, collect: () => Promise<Result>): Promise<Result> {
     const { array } = this.members.get(executionIdOf(record)) ?? {}
     if (array === undefined) return collect()

@@ -86,7 +86,7 @@ export class TaskInputs {
       await Promise.race([other.nextChange(), sleep(scheduler, POLL_MS)])
   }
 
-  /** A machine that is off is not waited for. @returns the tasks whose results are still missing. */
+  /** Waits for the results of earlier tasks, except from disconnected machines. @returns the tasks whose results are still missing. */
   private async awaitResults(record: TaskRecord): Promise<readonly string[]> {
     const { submitter, transport, scheduler, clock } = this.init
     const submitted = (one: TaskRecord): number =>

@@ -1,4 +1,4 @@
-/** `populi cp 4711:PATH`: finds the machine of a task, and the place there at which a path of its command begins. */
+/** `populi cp 4711:PATH`: finds the machine of a task, and resolves PATH against the task's working folder there. */
 
 import { posix } from 'node:path'
 import { CodedError, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
@@ -20,7 +20,7 @@ interface TaskPathsInit {
   readonly placeOf: (id: TaskId) => TaskPlace
 }
 
-/** From the journal of the submitter, or of the worker. Only the worker names the `submitter`. */
+/** Read from the submitter's or the worker's journal. `submitter` is set only on the worker. */
 export type TaskPlace = Pick<
   TaskRecord,
   'taskId' | 'idempotencyKey' | 'state' | 'work' | 'group' | 'folder'
@@ -31,14 +31,14 @@ export type TaskPlace = Pick<
 }
 
 export type End = CopyRequestView['from'] & {
-  /** Called with the place where the copy of this source lies on this machine. */
+  /** Called with the local destination path once this source has been copied to this machine. */
   readonly onCopiedHere?: (place: string) => Promise<void>
 }
 
 /** @returns `undefined` when no task has the name. @throws CodedError */
 export type InTask = (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined>
 
-/** Also answers other nodes about the tasks that they run here. */
+/** Also answers `LOCATE` requests from other nodes about their tasks on this node. */
 export function taskPaths({
   rpc,
   client,
@@ -65,11 +65,11 @@ export function taskPaths({
     const { peer, nodeId: node } = attempt
     const { files, cwd = '~' } = commandOf(work) ?? {}
     const isAbsolute = /^(\/|~$|~\/)/.test(typed)
-    // The worker would take the path for one of its own.
+    // The worker would resolve the path on its host instead of in the container.
     if (record.demand?.resources?.image !== undefined && (isAbsolute || files === undefined))
       throw new CodedError('container.no_copy', { taskId: name, node })
     if (isAbsolute) return { node, path: typed }
-    // A slash at the end says that the copy belongs into that folder.
+    // A trailing slash means "copy into this folder".
     const end = /(^|\/)\.{0,2}$/.test(typed) ? '/' : ''
     if (files === undefined) return { node, path: `${cwd}/${typed}` }
     if (lacksLiveResults(peer)) throw new CodedError('files.needs_update', { node })
@@ -96,14 +96,14 @@ export function taskPaths({
         : thrown
     })
     const found = answer.path.replace(/\/+$/, '')
-    // The copy gets the last name of this path, so the worker must not choose it.
+    // The copy is named after the base name of this path, so the worker must not be able to choose it.
     const last = posix.basename(posix.join(files.name, path))
     if (posix.basename(found) !== last)
       throw new CodedError('wire.malformed', {
         what: 'path of a task',
         reason: `${found} does not end with ${last}`,
       })
-    // The later versions of the task replace a file that was fetched to its own place.
+    // Records a file copied to its own path in the local folder, so that the task's later versions may replace it.
     const onCopiedHere = async (to: string): Promise<void> => {
       const folder = record.folder?.path
       if (

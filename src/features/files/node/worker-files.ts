@@ -29,10 +29,10 @@ import { SharedCopies } from './shared-copies.ts'
 
 /** After this time without a byte, the lease is released. The received data is kept for the next attempt. */
 const SILENCE_MS_MAX = 600_000
-/** A disk is often full only briefly. If it stays full, the user should hear of it soon. */
+/** A disk is often full only briefly. If it stays full, the user should get the error soon. */
 const FULL_MS_MAX = 10_000
 const RETRY_MS = 2000
-/** A file that is not in the snapshot of its task can shrink while it is read. The next try gets it as it is then. */
+/** A file outside the task's snapshot can shrink while it is read. A retry reads its current content. */
 const CHANGED_TRIES_MAX = 3
 const ALIVE_EVERY_MS = 5000
 /** The interval of progress reports to the submitter. */
@@ -51,7 +51,7 @@ interface WorkerFilesInit extends FileLinks {
 interface Watched {
   readonly copy: string
   readonly below: string
-  /** Its submitter is no admin. */
+  /** The execution's submitter is not an admin. */
   readonly isOfGuest: boolean
   readonly stop: StopTimer
 }
@@ -60,12 +60,12 @@ export class WorkerFiles implements TaskFiles {
   private readonly init: WorkerFilesInit
   /** The copies of running executions. */
   private readonly folders = new Map<ExecutionId, Pick<Filled, 'folder' | 'git'>>()
-  /** Executions that have a copy or are getting one: the names of their results, and of their workspaces. */
+  /** Maps results ids to workspace ids, for executions that have a folder copy or are receiving one. */
   private readonly taking = new Map<string, string>()
   /** Where running executions have their checkpoints, by the id of their results. */
   private readonly checkpoints = new Map<string, Watched>()
 
-  /** Executions whose results their submitters may not know of yet, with these and their folders. */
+  /** Executions whose results the submitter may not know about yet, each mapped to its submitter and workspace. */
   readonly unreleased = new Map<string, string>()
   private readonly shared: SharedCopies
 
@@ -111,7 +111,7 @@ export class WorkerFiles implements TaskFiles {
     const { scheduler, logger, transport } = this.init
     let changes = 0
     let heardAt = scheduler.now()
-    // Most members of an array have their files before anybody could read a report.
+    // Delays the first progress report of an array member, which usually has its files before anybody could read it.
     let toldAt = isArrayMember(record) ? heardAt : Number.NEGATIVE_INFINITY
     const hear = (progress: FilesProgress): void => {
       heardAt = scheduler.now()
@@ -146,7 +146,7 @@ export class WorkerFiles implements TaskFiles {
     const { client, scheduler, logger } = this.init
     const results = resultsIdOf(record, record)
     const keptMs = end.cause === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
-    // A shell gives 128 and more for a program that a signal has ended.
+    // A shell reports an exit code of 128 or more for a program killed by a signal.
     const hasExited = end.exitCode !== undefined && end.exitCode < 128
     this.endCheckpoints(results)
     const since = scheduler.now()
@@ -201,7 +201,7 @@ export class WorkerFiles implements TaskFiles {
     return watched?.isOfGuest === true ? watched.copy : undefined
   }
 
-  /** After a power failure, the time of the file `alive` tells which checkpoints were complete. */
+  /** After a power failure, the modification time of the file `alive` shows which checkpoints were complete. */
   private watchCheckpoints(execution: string, copy: string, below: string, isOfGuest: boolean): void {
     const alive = join(dirname(copy), '.populi', 'alive')
     const stop = this.init.scheduler.every(
@@ -217,7 +217,7 @@ export class WorkerFiles implements TaskFiles {
     this.checkpoints.delete(execution)
   }
 
-  /** Puts the checkpoints of a lost attempt in their place. */
+  /** Restores the checkpoints of a lost attempt into the folder copy. */
   private async restore(
     record: OfferRecord,
     below: string,
@@ -292,7 +292,7 @@ const isArrayMember = ({ work }: OfferRecord): boolean =>
 const originOf = ({ submitter, work }: OfferRecord): string =>
   `${submitter} ${work && filesOf(work)?.workspace}`
 
-/** The submitter may wait long for other results, and a cancel must not. */
+/** The submitter may answer late while it waits for other results, and that must not delay a cancellation. */
 async function untilAborted<Value>(asking: Promise<Value>, signal: AbortSignal): Promise<Value> {
   const aborted = Promise.withResolvers<never>()
   using _listener = addAbortListener(signal, () => aborted.reject(signal.reason))
@@ -305,11 +305,11 @@ function retryTimeoutMs(error: CodedError): number {
   return error.code === 'files.disk_full' ? FULL_MS_MAX : 0
 }
 
-/** Two machines may have a folder of the same name. */
+/** Prefixes the workspace id with its submitter, because two machines may have a folder of the same name. */
 export const workspaceOf = (submitter: PeerId, workspace: string): string =>
   `${ownerMark(submitter)}-${workspace}`
 const ownerMark = (submitter: PeerId): string => submitter.slice(-12)
 
-/** The node whose folder a workspace is a copy of. */
+/** Finds the node that owns a workspace's original folder. */
 export const ownerOf = (workspace: string, peers: readonly PeerId[]): PeerId | undefined =>
   peers.find((peer) => workspace.startsWith(`${ownerMark(peer)}-`))

@@ -39,16 +39,16 @@ export function staysIn(folder: string, path: string): boolean {
 export const codeOf = (thrown: unknown): string =>
   thrown instanceof Error && 'code' in thrown ? String(thrown.code) : ''
 
-/** None if the folder does not exist. */
+/** Empty if the folder does not exist. */
 export const namesIn = (folder: string): string[] =>
   statIfExists(folder) === undefined ? [] : readdirSync(folder)
 
-/** A full disk leaves an empty file, which says nothing. */
+/** An empty file counts as missing, because a write to a full disk leaves one behind. */
 export function textOf(path: string): string | undefined {
   return (statIfExists(path) && readFileSync(path, 'utf8')) || undefined
 }
 
-/** A crash of this process leaves the old content or the new one. */
+/** Writes atomically: a crash of this process leaves either the old or the new content. */
 export function writeWhole(path: string, content: string | Uint8Array): void {
   writeFileSync(`${path}.new`, content)
   renameSync(`${path}.new`, path)
@@ -86,7 +86,7 @@ export function removeTree(path: string): void {
   }
 }
 
-/** The same while transfers go on. */
+/** An asynchronous `removeTree`, which does not block transfers. */
 export async function removeTreeSlowly(path: string): Promise<void> {
   try {
     await rm(path, ALL)
@@ -111,7 +111,7 @@ export function inFolder<Result>(folder: string, work: () => Result): Result {
 
 let machine = 'this machine'
 
-/** Read errors name the machine, because its peer reports them, too. */
+/** Sets the machine name used in read errors, which are also shown on the peer. */
 export function nameMachine(name: string): void {
   machine = name
 }
@@ -122,7 +122,7 @@ export function readError(cause: unknown, path: string): CodedError {
   return new CodedError('files.unreadable', { path, node: machine, reason }, { cause })
 }
 
-/** The error of a read from a descriptor has no path. @throws CodedError `files.unreadable` */
+/** Adds the path to read errors, which lack it when reading from a descriptor. @throws CodedError `files.unreadable` */
 export function reading<Result>(path: string, read: () => Result): Result {
   try {
     return read()
@@ -144,7 +144,7 @@ export function writeError(cause: unknown, path: string): unknown {
   return new CodedError('files.unwritable', { path, reason: describeFileError(cause) }, { cause })
 }
 
-/** The name of a folder for an id. An id can have any characters, and must not lead anywhere else. */
+/** Escapes an id for use as a folder name. An id can contain any characters, and must not allow path traversal. */
 export const folderNameOf = (id: string): string => encodeURIComponent(id).replace(/^\./, '%2E')
 
 /** Checks one name from another machine. @throws CodedError `input.invalid` */

@@ -71,7 +71,7 @@ export class FilesClient {
     this.init = init
   }
 
-  /** Where served trees are, while there are any. */
+  /** The port on which trees are served; `undefined` while none is served. */
   get port(): number | undefined {
     return this.served.size === 0 ? undefined : this.servedPort
   }
@@ -82,7 +82,7 @@ export class FilesClient {
     this.notify('listenOn', { hosts })
   }
 
-  /** Ends transfers from this address soon if they stall, because the node has changed to another one. */
+  /** Makes stalled transfers from this address end sooner, because the node has switched to another address. */
   doubtHost(host: string): void {
     this.notify('doubtHost', { host })
   }
@@ -142,7 +142,7 @@ export class FilesClient {
     if (this.relays.delete(id)) await this.call('endRelay', { id })
   }
 
-  /** Deletes what `look` or `collect` has kept. */
+  /** Deletes what `scan` or `collect` has stored. */
   async forget(what: Request<'forget'>): Promise<void> {
     await this.call('forget', what)
   }
@@ -159,7 +159,7 @@ export class FilesClient {
       : spaceAvailable({ copies: [], results: [], disk: diskOf(dirname(folder)) })
   }
 
-  /** @returns `undefined` when nothing was ever kept. That is known without the process. */
+  /** @returns `undefined`, without starting the files process, if nothing was ever stored. */
   async cleanUp(request: CleanUpRequest): Promise<CleanedUp | undefined> {
     return existsSync(this.init.folder) ? this.call('cleanUp', request) : undefined
   }
@@ -243,7 +243,7 @@ export class FilesClient {
     else call?.reject(CodedError.fromShape(answer.error))
   }
 
-  /** Ends the process after a while, if nobody needs it until then. */
+  /** Starts the idle timer that stops the process, unless the process is in use. */
   private rest(): void {
     if (this.calls.size + this.served.size + this.relays.size > 0) return
     clearTimeout(this.idle)
@@ -299,7 +299,7 @@ class FilesProcess {
     this.child.send(question, () => undefined)
   }
 
-  /** A killed process leaves half a transfer behind, which the next one continues. */
+  /** An interrupted transfer leaves partial data behind, from which the next transfer resumes. */
   kill(): void {
     this.wasKilled = true
     this.child.kill('SIGKILL')

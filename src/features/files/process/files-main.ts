@@ -37,9 +37,9 @@ async function execute({ call, operation, request }: Question & { kind: 'call' }
   }
 }
 
-// The process is ended by KILL, after which Node.js writes no compile cache, so it is written here for the next one.
+// Node.js writes no compile cache on SIGKILL, which is how this process is stopped, so write it here for the next run.
 flushCompileCache()
-// The folder in which the node was started can be deleted, or on a disk that shall be removed.
+// The node's working directory may be deleted, or be on a disk that needs to be unmounted.
 process.chdir('/')
 // A terminal or service manager sends these signals to all processes of the node. The node decides how to react.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)

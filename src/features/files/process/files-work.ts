@@ -56,7 +56,7 @@ export class FilesWork {
   private readonly checkpoints: Checkpoints
   private readonly server = new TreeServer()
   private readonly relays = new Relays()
-  /** By the name of the tree. */
+  /** Keyed by the JSON of the `Tree`. */
   private readonly served = new Map<string, Promise<Served>>()
 
   private readonly operations: Operations = {
@@ -140,7 +140,7 @@ export class FilesWork {
     return served
   }
 
-  /** A tree that can change is listed now, so that the node hears of an error, and again for each later transfer. */
+  /** A mutable tree is listed immediately, so that errors reach the node, and again for each later transfer. */
   private sourceOf(tree: Tree): TreeSource {
     // Version 0.2 does not try again when a file has changed.
     if (tree.kind === 'sent')
@@ -219,7 +219,7 @@ export class FilesWork {
     removeUnusedPacks(this.folder, request.unfinished ?? request.tasks)
     const ofKeeper = await this.keeperCopies.cleanUp(request.folders ?? [], request.copiesMin > 0)
     const cleaned = await this.kept.cleanUp(request)
-    // Copies can be uploaded again, and stored results cannot, so they go last.
+    // Stored results are evicted last, because unlike folder copies they cannot be uploaded again.
     const bytes = this.store.evict(
       cleaned.copies + ofKeeper < request.copiesMin ? Number.POSITIVE_INFINITY : 0,
     )

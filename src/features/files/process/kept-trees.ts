@@ -17,13 +17,13 @@ const noticesSchema = z.object({
       since: z.number(),
       /** Files whose content is not in the store. */
       live: z.array(z.string()),
-      /** The submissions from the folder whose results may still come, with their orders. */
+      /** The submissions from this folder that may still deliver results, each with its `order`. */
       open: z.array(z.tuple([z.string(), z.number()])),
     })
     .optional(),
   /** Up to version 0.3: the SHA-256 of files that were fresh when they were sent. */
   hashes: z.array(z.tuple([z.string(), z.string()])).optional(),
-  /** Version 0.3: the stamps under which workers know its files that were results, four numbers for each entry. */
+  /** Version 0.3: the stamps by which workers recognise files that were results, four numbers per entry. */
   origins: bytesSchema.optional(),
   /** Results that were changed after this time may be incomplete. */
   completeUntilMs: z.number().optional(),
@@ -39,7 +39,7 @@ const treeSchema = noticesSchema.extend({
 })
 
 export interface KeptTree extends Notices {
-  /** Where its files lie. */
+  /** The folder that contains the tree's files. */
   readonly folder: string
   readonly entries: readonly Entry[]
   /** The entries as bytes. */
@@ -50,7 +50,7 @@ export interface KeptTree extends Notices {
 /** One folder for each task or execution, with a file that describes its tree. */
 export class KeptTrees {
   private readonly root: string
-  /** The newest one is usually needed at once. */
+  /** Caches the last stored tree, which is usually needed right away. */
   private newest: { readonly id: string; readonly tree: KeptTree } | undefined
 
   constructor(root: string) {

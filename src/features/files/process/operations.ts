@@ -54,7 +54,7 @@ export type Served = z.infer<typeof servedSchema>
 const sourceSchema = z.object({
   ...servedSchema.shape,
   hosts: z.array(z.string()).min(1),
-  /** A port of this machine that leads there as well. It is tried last, because it is slower. */
+  /** A local port that tunnels to the same source. It is tried last, because it is slower. */
   tunnelPort: z.int().optional(),
 })
 export interface Source extends Served {
@@ -76,7 +76,7 @@ const leftOutSchema = z.strictObject({
   path: z.string(),
   bytes: count.optional(),
   because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
-  /** The file that names it, such as `.gitignore`. */
+  /** The ignore file that excludes the path, such as `.gitignore`. */
   by: z.string().optional(),
   /** Set for large results of earlier commands: the machines whose copies have them. */
   madeOn: z.array(z.string()).optional(),
@@ -84,7 +84,7 @@ const leftOutSchema = z.strictObject({
 
 const paths = z.array(z.string())
 
-/** Something that a command has made, and that stays in its copy. */
+/** A path that a command created, and that stays on the worker instead of being downloaded. */
 export const staysSchema = z.strictObject({
   path: z.string(),
   because: z.enum(['machine', 'kept', 'leads_out', 'too_deep', 'outside']),
@@ -94,9 +94,9 @@ export type Stays = z.infer<typeof staysSchema>
 export const homeSchema = z.strictObject({
   files: count,
   bytes: count,
-  /** The largest 20, beginning with the largest. */
+  /** The 20 largest files, largest first. */
   names: paths,
-  /** Conflicts: both versions lie in the folder. Without `because`, the file was changed here as well. */
+  /** Conflicts, of which both versions are kept in the folder. Without `because`, the file was also changed locally. */
   beside: z.array(
     z.strictObject({
       path: z.string(),
@@ -107,22 +107,22 @@ export const homeSchema = z.strictObject({
   ),
   /** Conflicts that `beside` does not list. */
   moreBeside: count.optional(),
-  /** Texts to which several have appended lines. */
+  /** Text files in which the lines appended by several writers were merged. */
   merged: paths.optional(),
   /** Deleted by the command, but kept here. */
   stayed: paths,
-  /** Results that may not be written where they belong. */
+  /** Results that may not be written to their destination paths. */
   refused: paths.optional(),
 })
 
 const homeRequest = {
-  /** Names the copy in which a process of a pool runs, and from which results come several times. */
+  /** Identifies the folder copy of a pool process, from which results are downloaded repeatedly. */
   poolCopy: z.string().optional(),
   /** The array or group whose later commands see these results. */
   submission: z.string().optional(),
   ...ofTask,
   folder: z.string(),
-  /** Names the origin in the name of a conflict, such as `attic-98`. */
+  /** The origin label used in the names of conflict files, such as `attic-98`. */
   label: z.string(),
   /** The worker. */
   node: z.string().optional(),
@@ -168,7 +168,7 @@ export const OPERATIONS = {
       /** The upload usually follows at once, so large files are not copied. */
       startsAtOnce: z.boolean().optional(),
       followsEdits: z.boolean().optional(),
-      /** A snapshot that the task has from its hand-over stays. */
+      /** Keeps an existing snapshot that came with the task's hand-over to a keeper. */
       reuses: z.boolean().optional(),
       /** The task uses this snapshot of its pool. */
       snapshot: z.string().optional(),
@@ -184,13 +184,13 @@ export const OPERATIONS = {
       after: z.array(z.tuple([z.number(), z.number()])).optional(),
     }),
   },
-  /** The files that the user has changed or deleted last since a snapshot, and the first new one. */
+  /** The files that the user most recently changed or deleted since a snapshot, and the first new file. */
   edits: { request: z.strictObject({ task: z.string(), untilUnixMs: z.number() }), result: paths },
   /** The addresses on which the node listens for other nodes. */
   listenOn: { request: z.strictObject({ hosts: z.array(z.string()).readonly() }), result: z.null() },
   /** The node has stopped using this address of another machine. */
   doubtHost: { request: z.strictObject({ host: z.string() }), result: z.null() },
-  /** `warnings` are for the worker to print and the record to keep, and `newer` is one that the worker has from the tree. */
+  /** The worker prints `warnings`, and the task record stores them. `newer` is separate: the worker gets that warning from the tree. */
   serve: {
     request: treeSchema,
     result: servedSchema.extend({ warnings: paths.optional(), newer: paths.optional() }),
@@ -204,7 +204,7 @@ export const OPERATIONS = {
       execution: z.string(),
       from: sourceSchema,
       isMember: z.boolean().optional(),
-      /** The attempt goes on with the files of this one. */
+      /** The earlier execution from whose files this attempt resumes. */
       resumes: z.strictObject({ execution: z.string(), checkpoint: z.string() }).optional(),
     }),
     /** `folder` is absolute, and `bytes` were transferred. */
@@ -216,7 +216,7 @@ export const OPERATIONS = {
       notices: paths.optional(),
     }),
   },
-  /** Lets an execution use the copy of another one. */
+  /** Lets `execution` share the folder copy of the execution `beside`. */
   join: { request: z.strictObject({ execution: z.string(), beside: z.string() }), result: z.null() },
   /** At a keeper. `wanted` has the folders whose large earlier results are needed. */
   receiveSnapshot: {
@@ -251,7 +251,7 @@ export const OPERATIONS = {
     request: z.strictObject({ ...homeRequest, from: sourceSchema }),
     result: z.strictObject({ home: homeSchema, hash: z.string(), isEmpty: z.boolean() }),
   },
-  /** The owner has placed the tree with this hash. */
+  /** Records that the owner has downloaded the tree with this hash. */
   recordDownloaded: { request: z.strictObject({ copy: z.string(), hash: z.string() }), result: z.null() },
   /** Puts the checkpoints of earlier attempts into the folder `below` of a copy. */
   restore: {
@@ -270,7 +270,7 @@ export const OPERATIONS = {
       stays: z.array(staysSchema).optional(),
     }),
   },
-  /** Where a path of an execution lies now: in its copy, or among its results. */
+  /** Resolves a path of an execution to its current location: in the folder copy, or among the held results. */
   locate: {
     request: z.strictObject({ workspace: z.string(), execution: z.string(), path: z.string() }),
     result: z.string(),
@@ -280,9 +280,9 @@ export const OPERATIONS = {
       ...homeRequest,
       execution: z.string(),
       from: sourceSchema,
-      /** The files are those of this attempt, and not the result of the task. */
+      /** Set if the files come from this earlier attempt instead of the task's final result. */
       earlierAttempt: z.number().optional(),
-      /** The command still runs, and its later results may replace these. `false`: it runs in a pool, and they do not. */
+      /** `true`: the command is still running, and its later results may replace these files. `false`: final results of a pool call. */
       isInterim: z.boolean().optional(),
       /** Whether later tasks see the files. By default they see only the result of a task. */
       isLayer: z.boolean().optional(),
@@ -303,13 +303,13 @@ export const OPERATIONS = {
       to: z.string(),
       /** Names the machine and the path that are copied. */
       source: z.string().optional(),
-      /** A folder that is there must be an earlier copy of the source. */
+      /** If the target folder exists, it must be an earlier copy of the source. */
       mustRenew: z.boolean().optional(),
     }),
-    /** The files that have changed, and their bytes without those that the target had. */
+    /** The changed files and their bytes, excluding bytes that the target already had. */
     result: z.strictObject({ ...size, unchanged: count.optional(), skipped: paths.optional() }),
   },
-  /** Posts a served file to a server of this machine. A call with the same `id` continues, until `endRelay`. */
+  /** Posts a served file to a local server. Until `endRelay`, another call with the same `id` resumes the relay. */
   relay: {
     request: z.strictObject({
       id: z.string(),
@@ -339,7 +339,7 @@ export const OPERATIONS = {
   forget: {
     request: z.union([
       z.strictObject({ task: z.string(), only: z.enum(['snapshot', 'checkpoints']).optional() }),
-      /** `isHome`: the results go back into their copy, for the next command. */
+      /** `isHome`: the results were downloaded, and are moved back into their copy for the next command. */
       z.strictObject({ execution: z.string(), isHome: z.boolean().optional() }),
     ]),
     result: z.null(),
@@ -352,16 +352,16 @@ export const OPERATIONS = {
       /** Executions that have a copy or are getting one, and the ids of these workspaces. */
       executions: paths,
       workspaces: paths,
-      /** Tasks that need the description of the folder that was sent with them. */
+      /** Tasks that still need the manifest of their uploaded folder. */
       tasks: paths,
-      /** Those of them that may still start. */
+      /** The subset of `tasks` that may still start. */
       unfinished: paths.optional(),
-      /** The folders of unfinished tasks. A keeper's copy among them stays. */
+      /** The folders of unfinished tasks. Keeper copies among them are not deleted. */
       folders: paths.optional(),
       /** The number of copies to delete even if there is enough free space. */
       copiesMin: count,
     }),
-    /** Copies, their bytes, and the executions whose results were not fetched in time. */
+    /** The number and size of the deleted copies, and the executions whose results expired unfetched. */
     result: z.strictObject({ copies: count, bytes: count, results: paths }),
   },
 } as const
@@ -391,7 +391,7 @@ export type CleanedUp = Result<'cleanUp'>
 
 const call = z.int().min(0)
 
-/** From the node. The request is checked by the schema of its operation. */
+/** A message from the node to the files process. `request` is validated by the schema of its operation. */
 export const questionSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('call'),
@@ -403,7 +403,7 @@ export const questionSchema = z.discriminatedUnion('kind', [
 ])
 export type Question = z.infer<typeof questionSchema>
 
-/** From the process. */
+/** A message from the files process to the node. */
 export const answerSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('progress'), call, progress: progressSchema }),
   z.strictObject({ kind: z.literal('result'), call, result: z.unknown() }),

@@ -9,9 +9,10 @@ const { S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IXUSR } = constants
 export type Omits = (path: string, inside?: readonly string[]) => boolean
 
 /**
- * Lists everything in a folder but sockets, pipes and devices. The calls block, because a promise for each file would cost several times as much.
- * @param omits leaves out a name with all that is in it. It is asked about each name, and again about each folder with the names inside.
- * @param only gives the sorted names that matter in a folder, if not all do.
+ * Lists a folder recursively, except sockets, pipes and devices. Synchronous, because a promise per file would cost several times as
+ * much.
+ * @param omits excludes a path and its contents. Called for each path, and again for each folder with the names inside.
+ * @param only returns the sorted names to visit in a folder, or undefined for all.
  * @param skip is called for sockets, pipes and devices.
  */
 export function walk(
@@ -70,7 +71,7 @@ function entryOf(location: string, path: string, beganMs: number): Entry | undef
   }
 }
 
-/** Each change sets `ctimeMs`, also when a program sets the modification time back. */
+/** `isFresh` uses `ctimeMs`, which every change updates, even if a program sets the modification time back. */
 export const fileEntry = (stats: Stats, path: string, beganMs: number): FileEntry => ({
   kind: 'file',
   path,
@@ -97,9 +98,9 @@ export function sizeOf(entries: readonly Entry[]): { files: number; bytes: numbe
 }
 
 /**
- * The target that a symbolic link gets on another machine, or undefined if it leads out of the folder. An absolute path into the folder becomes a
- * relative one, because the folder lies elsewhere there.
- * @param roots the path of the folder, and the same without symbolic links.
+ * The target that a symbolic link gets on another machine, or undefined if it leads out of the folder. An absolute target inside the
+ * folder becomes relative, because the folder has another path there.
+ * @param roots the folder's path and its real path.
  */
 export function portableTarget(path: string, target: string, roots: readonly string[]): string | undefined {
   if (linkStaysInside(path, target)) return target

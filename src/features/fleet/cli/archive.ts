@@ -35,7 +35,7 @@ export async function writeArchive(cli: Cli, path: string, status: StatusView): 
   }
 }
 
-/** An earlier attempt of the same machine may be overwritten. */
+/** Claims the archive folder, which must be new, empty, or an earlier archive of this machine. */
 async function claim(path: string, dataDir: string, status: StatusView): Promise<void> {
   const invalid = (accepts: string): CodedError =>
     new CodedError('input.invalid', { field: '--archive', got: path, accepts })

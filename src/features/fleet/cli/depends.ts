@@ -23,7 +23,7 @@ export async function stopsWith(cli: Cli, node: string): Promise<readonly Need[]
     cli.clientOf(FLEET_CALLS).depends({ node }),
     cli.client.nodes(),
   ])
-  // The only machine of a mesh has the only vote, and no other machine misses it.
+  // The vote is ignored in a single-machine mesh, where no other machine depends on it.
   return needs.filter(({ when, kind }) => when === 'off' && (kind !== 'vote' || nodes.length > 1))
 }
 

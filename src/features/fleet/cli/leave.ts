@@ -1,4 +1,4 @@
-/** `populi leave`: this machine is sold, given away or installed anew. */
+/** `populi leave`: removes this machine from its mesh before it is sold, given away or reinstalled. */
 
 import type { Command } from 'commander'
 import { CodedError, commandLine } from '../../../base/index.ts'
@@ -44,7 +44,7 @@ async function leave(cli: Cli, { yes, force, archive: folder }: LeaveOptions): P
   if (!yes && !(await isAgreed(cli, text, `Take ${nodeId} out of the mesh for good?`, nodeId))) return
   const archive =
     folder === undefined ? undefined : await writeArchive(cli, absolutePath(cli.io, folder), status)
-  // Work may have arrived during the question or the copy.
+  // Check again: work may have arrived during the confirmation prompt or the archiving.
   if (!yes || archive !== undefined) await checkNeeds(cli, await cli.client.status(), force)
   const left = await cli.client.expel({ nodes: [nodeId], force })
   const service = await cli.deps.service.status()
@@ -54,7 +54,7 @@ async function leave(cli: Cli, { yes, force, archive: folder }: LeaveOptions): P
   await cli.answer({ dataDir: cli.dataDir, archive, ...left }, () => leftText(cli, nodeId, left, archive))
 }
 
-/** @returns what the person should know. @throws CodedError `leave.needed` */
+/** @returns the warnings to show to the user. @throws CodedError `leave.needed` */
 async function checkNeeds(cli: Cli, status: StatusView, force = false): Promise<string> {
   const { nodeId: node, role = 'admin' } = status
   const found =
@@ -71,7 +71,7 @@ async function checkNeeds(cli: Cli, status: StatusView, force = false): Promise<
   throw new CodedError('leave.needed', { node, what: listed(blocking) })
 }
 
-/** A worker or submitter may not ask the others, and knows only its own tasks and the results that it keeps. */
+/** A node with the role worker or submitter may not query other nodes, so only its own tasks and stored results are checked. */
 async function ownNeeds(
   cli: Cli,
   { nodeId, unfinishedTasks, runningHere }: StatusView,

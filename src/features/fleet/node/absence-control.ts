@@ -1,4 +1,4 @@
-/** Handles `populi absence` on the node where it is typed (ADR 0065): the absent machine, its observer, or a third one. */
+/** Handles `populi absence` on the node where the command is run (ADR 0065): the absent machine, its observer, or any other. */
 
 import { CodedError } from '../../../base/index.ts'
 import type { Guard } from '../../../node/roles/index.ts'
@@ -11,7 +11,7 @@ import { askAll, canAsk, type Machine, REQUEST_TIMEOUT_MS } from './fleet-contex
 import { Observer, type ObserverInit } from './observer.ts'
 import type { Stay } from './own-absence.ts'
 
-/** For this long after its return, a machine that does not reach its observer is still connecting. */
+/** For this long after its return, a machine that cannot reach its observer is reported as `returning`. */
 const CONNECT_MS = 60_000
 
 interface AbsenceControlInit extends AbsenteeInit, ObserverInit {
@@ -31,7 +31,7 @@ export class AbsenceControl {
     new Absentee(init, this.observer)
   }
 
-  /** @returns a function that stops it. */
+  /** @returns a function that stops the polling. */
   start(): () => Promise<void> {
     const { ownAbsence, followCut } = this.init
     ownAbsence.start(followCut)
@@ -67,7 +67,7 @@ export class AbsenceControl {
     return node.rpc
       .request(observer.peer, OBSERVE, { ...machine, forMs }, 2 * REQUEST_TIMEOUT_MS)
       .catch((thrown: unknown) => {
-        // This machine may have left before the answer came.
+        // If this is the absent machine, it may have disconnected before the answer arrived.
         return this.ownView(machine) ?? Promise.reject(thrown)
       })
   }
@@ -87,7 +87,7 @@ export class AbsenceControl {
     if (own !== undefined) return own
     this.requireAdmin()
     const stay = machine.peer === self.peer ? ownAbsence.stay : undefined
-    // Another admin may have the verdict of an earlier absence.
+    // Asks only the known observer, because another admin may have the verdict of an earlier absence.
     const found = await this.newest(machine, stay?.observer)
     if (found !== undefined) return found
     if (stay?.backUnixMs !== undefined && clock.wall() - stay.backUnixMs < CONNECT_MS)
@@ -130,7 +130,7 @@ export class AbsenceControl {
     return node.queue.members().filter(({ peer }) => peer !== machine.peer && registry.isAdmin(peer))
   }
 
-  /** Every machine may see and end its own absence, so the table of roles lets the call through. */
+  /** The role is checked here because the call is open to all roles, so that every machine can see and end its own absence. */
   private requireAdmin(): void {
     const refusal = this.init.rights.refusalHere(OBSERVE.roles)
     if (refusal !== undefined) throw refusal

@@ -1,4 +1,4 @@
-/** The request handlers of the machine that goes away and comes back. */
+/** The request handlers of the machine that disconnects during an absence test. */
 
 import { CodedError, present } from '../../../base/index.ts'
 import { durationText } from '../../../base/values/index.ts'
@@ -50,7 +50,7 @@ export class Absentee {
     return { state: 'back', report: isOver ? { ...work, tookMs: arrival.tookMs } : undefined }
   }
 
-  /** Only admins keep the log. The others just have to find the leader. */
+  /** Only admins have a Raft log to catch up on. Other nodes just have to reach the leader. */
   private async isUpToDate(): Promise<boolean> {
     const { node, registry, self } = this.init
     if (registry.isAdmin(self.peer)) return (await orNothing(this.init.schedules().catchUp())) === true

@@ -51,7 +51,7 @@ export class Dependents {
     return { ...told, needs }
   }
 
-  /** The part that the machines report. */
+  /** The dependencies that each machine reports from its local state. */
   async told(subject: Machine): Promise<DependsView> {
     const { node, registry } = this.init
     // A machine with the role worker has no tasks of its own.
@@ -66,7 +66,7 @@ export class Dependents {
     const machines = [...others, subject]
     const answers = await askAll(this.init, machines, NEEDS, subject)
     const parts = machines.flatMap(({ peer }) => answers.get(peer) ?? [])
-    // Worker and submitter both report a task. The submitter comes first, and knows more.
+    // Worker and submitter both report a task. The first report is kept, which is the submitter's more detailed one.
     const reports = Map.groupBy(
       parts.flatMap(({ needs }) => needs),
       ({ kind, name }) => `${kind} ${name}`,

@@ -1,4 +1,4 @@
-/** Counts the due times of schedules during an absence. A row lists only its newest runs, so they are counted as they end. */
+/** Counts the due times of schedules during an absence. A schedule lists only its newest runs, so runs are counted as they end. */
 
 import type { EndedRun, Schedule } from '../../../authority/index.ts'
 import { PUNCTUAL_MS, type ScheduleView } from '../../schedules/spec.ts'
@@ -15,7 +15,7 @@ export function withEndedRuns(before: Watch, rows: readonly Schedule[]): Watch {
     const unseen = (ended.at(-1)?.number ?? 0) - counted.run - 1
     if (unseen > 0) watch = withTimes(watch, name, unseen, `had runs that ${watch.observer} did not see`)
     for (const run of ended.filter(({ number }) => number >= counted.run).reverse()) {
-      // Missed times that follow each other share one entry.
+      // Consecutive missed due times share one entry.
       const times = (run.times ?? 1) - (run.number === counted.run ? counted.times : 0)
       if (times > 0) watch = withRun(watch, name, run, times)
     }
@@ -29,11 +29,11 @@ function withRun(watch: Watch, name: string, run: EndedRun, times: number): Watc
   if (result.state === 'missed') return withTimes(watch, name, times, `missed a due time (${result.why})`)
   if (result.state === 'failed') return withTimes(watch, name, 1, `failed in run ${number}`)
   if (place?.peer !== watch.peer) return withTimes(watch, name, 1)
-  // The machine itself can have run it only before it left, or after it came back.
+  // The absent machine can only have executed this run before it left, or after it came back.
   return beganUnixMs - dueUnixMs > PUNCTUAL_MS ? withTimes(watch, name, 1, `waited for ${watch.node}`) : watch
 }
 
-/** Adds the due times that have no result when the absence ends. One that has only just come does not count. */
+/** Adds the due times that have no result when the absence ends. A run that has only just become due does not count. */
 export function withOpenTimes(before: Watch, schedules: readonly ScheduleView[], nowUnixMs: number): Watch {
   let watch = before
   for (const { name, runs, dueSinceUnixMs, obstacle: blocker, machines } of schedules) {

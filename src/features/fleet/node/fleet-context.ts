@@ -36,7 +36,7 @@ export const orNothing = <Value>(work: Promise<Value>): Promise<Value | undefine
     throw thrown
   })
 
-/** The answers of the machines that give one. */
+/** Sends a request to the machines and returns their answers, omitting machines that are unreachable or fail. */
 export async function askAll<Asked, Answer>(
   context: FleetContext,
   machines: readonly Machine[],

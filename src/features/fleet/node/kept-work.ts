@@ -1,4 +1,4 @@
-/** Judges what has become of the tasks of a machine that was away. */
+/** Evaluates what happened to a machine's tasks during and after its absence. */
 
 import { LIMITS, type Reason } from '../../../base/index.ts'
 import { stateText } from '../../../node/index.ts'
@@ -19,7 +19,7 @@ interface KeptWork extends Omit<ReturnReport, 'tookMs'> {
 }
 
 export function keptWork(records: readonly TaskRecord[], fromUnixMs: number, backUnixMs: number): KeptWork {
-  // Runs of schedules have moved on, and the members of an array or a group have records of their own.
+  // Skips schedule runs, which have moved on, and arrays and groups, whose members have their own records.
   const tasks = records.filter(
     ({ schedule, array, group, createdUnixMs }) =>
       (schedule ?? array ?? group) === undefined && createdUnixMs <= backUnixMs,

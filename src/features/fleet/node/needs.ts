@@ -78,7 +78,7 @@ function needForTask(
   )
 }
 
-/** The keeper reports the task itself once it has it. */
+/** Once the hand-over is complete, the keeper reports the task instead. */
 function needForHandedTask({ self }: FleetContext, { nodeId }: Machine, task: TaskView): Need | undefined {
   const { taskId: name, submitter, needsThisNode, folder } = task
   if (needsThisNode !== undefined && (nodeId === self.nodeId || nodeId === submitter))
@@ -137,7 +137,7 @@ function needsForRemoteTasks({ node, self, registry }: FleetContext): readonly N
   })
 }
 
-/** A program on the machine itself is off whenever the machine is. */
+/** A client on the machine itself is off whenever the machine is, so it matters only if the machine is removed. */
 const needForClient = ({ nodeId }: Machine, address: string): Need => ({
   kind: 'client',
   name: address,
@@ -195,7 +195,7 @@ export function needsForSchedule(
   return [{ ...about, when: 'removed', message, hint }]
 }
 
-/** Says how a schedule that only one machine can run gets a second one. */
+/** The hint on how to let a second machine run a schedule that only one can run. */
 function howToShare(name: string, settings: ScheduleView['settings']): string {
   const replace = `\`populi schedule add ${name} --replace …\``
   if (settings?.on !== undefined) return `write it without \`--on\`, with ${replace} or in mesh.toml`

@@ -9,7 +9,7 @@ import { type FleetContext, orNothing, REQUEST_TIMEOUT_MS } from './fleet-contex
 import { LEAVE_MS } from './own-absence.ts'
 import { returnMsMax, type Watch, withProblem } from './verdict.ts'
 
-/** A long absence has a trial each minute, and a short one about this many. */
+/** The approximate number of trial leases in a short absence. A long absence has one per minute. */
 const TRIALS = 20
 const TRIAL_EVERY_MS_MAX = 60_000
 /** Enough for several elections. */
@@ -27,7 +27,7 @@ export class Observation {
   watch: Watch
   private readonly init: ObservationInit
   private nextTrialMs = 3 * LEAVE_MS
-  /** All the time between the saved evidence and the first poll of this process counts as a gap. */
+  /** Zero after a restart, so that all the time between the saved evidence and the first poll counts as unwatched. */
   private gapMs: number
   private latePolls = 0
 
@@ -89,7 +89,7 @@ export class Observation {
     return node.canReach(peer) ? orNothing(node.rpc.request(peer, WHERE, {}, REQUEST_TIMEOUT_MS)) : undefined
   }
 
-  /** A trial ends before the machine comes back, so that its vote cannot help. One that was cut short by this does not count. */
+  /** A trial lease times out before the absent machine returns, so that its vote cannot help. A trial cut short for that reason does not count. */
   private async tryLease(): Promise<void> {
     const { node, self, clock } = this.init
     const at = clock.wall()

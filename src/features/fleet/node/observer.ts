@@ -1,4 +1,4 @@
-/** The admin that sends a machine away and watches the mesh meanwhile. It keeps the newest absence of each machine on its disk. */
+/** The admin that disconnects a machine for an absence test and watches the mesh meanwhile. It persists each machine's newest absence. */
 
 import {
   CodedError,
@@ -66,7 +66,7 @@ export class Observer {
     if (!this.all.has(peer)) this.evictOldest()
     const fromUnixMs = clock.wall()
     await node.rpc.request(peer, LEAVE, { forMs }, REQUEST_TIMEOUT_MS).catch((thrown: unknown) => {
-      // The machine may have left without answering. If it has not, the first poll finds it.
+      // The machine may have disconnected without answering. If it is still connected, the first poll detects that.
       const { code } = toCodedError(thrown)
       if (code !== 'operation.timeout' && code !== 'net.disconnected') throw thrown
     })

@@ -1,6 +1,6 @@
 /**
- * Keeps this machine away from the mesh. It needs no message to come back: the absence ends when the wall clock or the
- * monotonic clock says so, when the wall clock is set back before the start, and when the saved record cannot be read.
+ * Keeps this machine disconnected during an absence test. Reconnecting needs no message: the absence ends when its time is up by the wall
+ * clock or the monotonic clock, when the wall clock is set back before the start, or when the saved record cannot be read.
  */
 
 import type { z } from 'zod'
@@ -16,7 +16,7 @@ const KEY = 'own-absence'
 const POLL_MS = 500
 /** The connections stay open for this long, so that the response to the request is still sent. */
 export const LEAVE_MS = 1000
-/** A clock that is set back by less has only been corrected. */
+/** A smaller backward jump of the wall clock counts as a correction, and does not end the absence. */
 const CORRECTION_MS = 60_000
 
 const staySchema = absenceSchema
@@ -32,7 +32,7 @@ interface OwnAbsenceInit {
 }
 
 export class OwnAbsence {
-  /** The present or the last absence. */
+  /** The current or the most recent absence. */
   stay: Stay | undefined
   /** While this is set, the node neither listens nor connects. */
   isCut: boolean

@@ -30,7 +30,7 @@ export function withProblem(watch: Watch, about: string, sentence: string): Watc
   return { ...watch, troubles: [...troubles, { about, text: shortened(sentence) }] }
 }
 
-/** How long the machine may take to come back. A laptop may well be asleep when its time is over. */
+/** How long the machine may take to reconnect. A laptop may be asleep when its absence ends. */
 export const returnMsMax = ({ forMs }: Pick<Watch, 'forMs'>): number => Math.max(forMs, REBOOT_MS)
 
 export function verdictOf(watch: Watch): AbsenceView {
@@ -56,7 +56,7 @@ function gapsOf({ node, observer, phase, forMs, awayMs, unwatchedMs, leases }: W
   if (unwatchedMs > Math.min(forMs / 2, LIMITS.absenceUnwatchedMsMax))
     return [`the observer ${observer} was off for ${durationText(unwatchedMs)}`]
   if (phase === 'away') return []
-  // The two machines measure the time with different clocks.
+  // Allows 1 % of tolerance, because the two machines measure the time with different clocks.
   if (awayMs < 0.99 * forMs)
     return [`${node} came back after ${durationText(awayMs)} of ${durationText(forMs)}`]
   return leases.asked === 0 ? ['no trial lease was asked for'] : []

@@ -7,9 +7,9 @@ import { toJson } from '../../../node/control/index.ts'
 import { FORWARD_CALLS, type ForwardNotice, type ForwardRequest } from '../spec.ts'
 
 const PORT_MAX = 65_535
-/** The interval at which a forward polls for its node after a restart. */
+/** The interval between attempts to reopen a forward while the local node is down. */
 const RETRY_MS = 1000
-/** The node of this machine was stopped, or is being restarted. */
+/** Error codes that mean that the local node has stopped or is restarting. */
 const AWAY: ReadonlySet<string> = new Set(['node.not_running', 'node.stopping', 'control.interrupted'])
 
 interface Ports {
@@ -20,7 +20,7 @@ interface Ports {
 const portKind = (min: number): ValueKind<number> =>
   wholeKind(min, PORT_MAX, `a port from ${min} to ${PORT_MAX}`)
 
-/** `8888`, or `8080:8888` for another port here. */
+/** `8888`, or `8080:8888` for a different local port. */
 const portsKind: ValueKind<Ports> = wordKind(
   'the port of the other machine, such as 8888, or with another port here, such as 8080:8888',
   (text) => {
@@ -56,7 +56,7 @@ export function addForward(cli: Cli, program: Command): void {
     .option('--socket <path>', 'open a unix socket for your account instead of a port')
 }
 
-/** The forward belongs to the node, so it is opened again when the node was restarted. */
+/** A forward lives in the node process, so it must be reopened after the node restarts. */
 async function keepOpen(cli: Cli, asked: ForwardRequest): Promise<void> {
   let request = asked
   let wasOpen = false
@@ -132,7 +132,7 @@ interface Place {
 const placeOf = ({ node, port, taskId }: Place): string =>
   `port ${port} of ${node ?? `the machine that runs task ${taskId}`}`
 
-/** `--json` has everything on standard output already. */
+/** Silent with `--json`, which already writes all notices to standard output. */
 async function say(cli: Cli, text: string, colour: Colour): Promise<void> {
   if (!cli.json) await cli.say(`${paintFor(cli.io, cli.io.stderr)(colour, 'populi:')} ${text}\n`)
 }

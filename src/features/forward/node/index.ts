@@ -39,7 +39,7 @@ export function create(host: Host): Parts<typeof FORWARD_CALLS> {
 /** How old the view of another machine's task may be. */
 const VIEW_AGE_MS = 2000
 
-/** The task of another machine. Reading its record asks for a newer one, so nothing is left to stop. */
+/** Follows a task submitted on another machine. Reading a stale `record` triggers a refresh, so there is no timer to stop. */
 async function followElsewhere({ control, scheduler, registry }: Host, id: TaskId): Promise<ForwardedTask> {
   const client = control.as('node', CORE_CALLS)
   let view = await client.task(id)

@@ -1,4 +1,4 @@
-/** The near end of a forward: a port on this machine's loopback, or a unix socket that only the account can open. */
+/** The local end of a forward: a loopback port, or a unix socket that only the node's account can open. */
 
 import { lstat, rm } from 'node:fs/promises'
 import { createServer, type Server, type Socket } from 'node:net'
@@ -8,7 +8,7 @@ import { holderOf, listeningPorts, refuseToShadow } from '../../../os/index.ts'
 
 /** The mode of the socket is 0600. */
 const SOCKET_UMASK = 0o177
-/** A free port of IPv4 is seldom taken in IPv6. */
+/** A few attempts are enough, because a free IPv4 port is rarely taken on IPv6. */
 const ATTEMPTS_MAX = 10
 
 export interface LocalListener {
@@ -71,7 +71,7 @@ export async function listenOnSocket(path: string, onConnection: OnConnection): 
   }
 }
 
-/** The socket exists when this function returns. */
+/** Creates the socket file synchronously, so the caller can restore the umask as soon as this returns. */
 function listening(
   onConnection: OnConnection,
   where: { readonly host: string; readonly port: number } | { readonly path: string },

@@ -18,7 +18,7 @@ const id = z.string().length(HEADER_CHARS)
 export const OPEN_FORWARD = peerRequest('forward.open', {
   roles: GIVES,
   input: z.object({ id, port: z.number().int().min(1).max(65_535) }),
-  // `listens` is missing where the system does not tell it.
+  // `listens` is absent if the operating system does not report its listening ports.
   output: z.object({ listens: z.boolean().optional() }),
 })
 export const CLOSE_FORWARD = peerRequest('forward.close', {

@@ -39,7 +39,7 @@ export class OpenForward {
   private readonly sockets = new Set<Socket>()
   private readonly end = Promise.withResolvers<void>()
   private readonly ending = new AbortController()
-  /** The node that knows this forward. */
+  /** The peer at which this forward is currently registered. */
   private knownTo: PeerId | undefined
   private lastProblem: ForwardProblem | undefined
   localPort: number | undefined
@@ -49,7 +49,7 @@ export class OpenForward {
     this.end.promise.catch(() => undefined)
   }
 
-  /** Resolves when `signal` aborts or the task ends. @throws CodedError when the forward is not allowed, or no longer. */
+  /** Resolves when `signal` aborts or the task ends. @throws CodedError when the forward is not allowed, or stops being allowed. */
   async run(signal: AbortSignal): Promise<void> {
     const { request, scheduler } = this.init
     const { taskId, peer } = this.init.target()
@@ -104,7 +104,7 @@ export class OpenForward {
     for (const socket of this.sockets) reset(socket)
     const { knownTo: peer, id } = this
     if (peer === undefined) return
-    // A node that does not hear it forgets the forward when the connection ends.
+    // If this request is lost, the peer drops the forward when the connection ends.
     this.init.rpc.request(peer, CLOSE_FORWARD, { id }, TIMEOUT_MS).catch(() => undefined)
   }
 
@@ -143,7 +143,7 @@ export class OpenForward {
     const isFull = this.sockets.size >= LIMITS.forwardConnectionsMax
     this.sockets.add(socket)
     socket.once('close', () => this.sockets.delete(socket))
-    // A guest does not see the unix sockets of this machine.
+    // Only TCP ports need the guest check, because a guest cannot see this machine's unix sockets.
     if (!isFull && this.localPort !== undefined && (await this.init.mayBeGuest?.(socket)))
       return reset(socket)
     const stream = isFull ? 'too_many_connections' : await this.dial()
@@ -158,7 +158,7 @@ export class OpenForward {
 
   private async dial(): Promise<Duplex | ForwardProblem> {
     try {
-      // The other node may have been restarted, and then does not know the forward.
+      // Dials twice, because a restarted peer no longer knows the forward, and the second attempt registers it again.
       return (await this.dialOnce()) ?? (await this.dialOnce()) ?? 'unreachable'
     } catch (thrown) {
       if (toCodedError(thrown).code === 'limit.exceeded') return 'too_many_connections'
@@ -200,7 +200,7 @@ export class OpenForward {
   }
 
   private tell(notice: ForwardNotice): void {
-    // A reader that has gone away ends the forward by its signal.
+    // A failure can be ignored: when the client disconnects, its abort signal ends the forward.
     this.init.report(notice).catch(() => undefined)
   }
 
@@ -219,7 +219,7 @@ export class OpenForward {
   }
 }
 
-/** A node that cannot be reached now may be back later. @throws every other error */
+/** Maps connection errors to `unreachable`, because the peer may be back later. @throws every other error */
 function unreachableOr(thrown: unknown): 'unreachable' {
   if (/^(net|operation|node)\./.test(toCodedError(thrown).code)) return 'unreachable'
   throw thrown

@@ -1,7 +1,4 @@
-/**
- * Forwards that other nodes have opened to ports of this machine. A forward ends with the connection between the two
- * nodes, and the other one opens it again when it needs it.
- */
+/** Forwards that other nodes have opened to ports of this machine. A forward ends when the two nodes disconnect, and the peer reopens it on demand. */
 
 import type { Duplex } from 'node:stream'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
@@ -16,7 +13,7 @@ export interface ServedInit extends PeerContext {
   /** Ports on which this node itself listens. */
   readonly ownPorts: () => ReadonlySet<number>
 
-  /** Whether the machine may use ports here at any time. Others may while a task of theirs runs here. */
+  /** An admin may use this machine's ports at any time; other machines only while one of their tasks runs here. */
   readonly isAdmin: (peer: PeerId) => boolean
   readonly hasTaskHere: (peer: PeerId) => boolean
 }
@@ -91,12 +88,12 @@ export class ServedForwards {
     const forward = this.open.get(key)
     const refusal = forward && this.refusalOf(forward.peer, true)
     if (forward === undefined) return
-    // A forwarded connection may be silent for days.
+    // Keeps the peer connected, because a forwarded connection may be idle for days.
     if (refusal === undefined) return void this.init.transport.want(forward.peer, WANTED_MS)
     this.close(forward, refusal)
     const { code, message, hint } = refusal.toShape()
     const request = { id: forward.id, error: { code, message, hint } }
-    // Without an answer, the other node hears the reason when it opens the next connection.
+    // If this request is lost, the peer gets the reason when it opens its next connection.
     this.init.rpc.request(forward.peer, FORWARD_CLOSED, request, CLOSED_TIMEOUT_MS).catch(() => undefined)
   }
 
@@ -109,12 +106,12 @@ export class ServedForwards {
 
   private async serve(from: PeerId, stream: Duplex, id: string): Promise<void> {
     const forward = this.open.get(keyOf(from, id))
-    // The node may have opened this port for itself since. The other one asks again, and hears that.
+    // This node may have started using the port itself. The peer then reopens the forward, and gets that error.
     if (forward === undefined || this.refusalOfPort(forward.port) !== undefined)
       return refuseStream(stream, ANSWERS.unknown)
     const { connections, port } = forward
     if (connections.size >= LIMITS.forwardConnectionsMax) return refuseStream(stream, ANSWERS.tooMany)
-    // The stream counts while the program is being connected to, so that its reset ends both.
+    // Registers the stream before connecting to the program, so that a reset during the connect ends both.
     connections.add(stream)
     stream.once('close', () => connections.delete(stream))
     await connectStream(stream, port)

@@ -1,26 +1,26 @@
-/** Decides what the file system of a sandbox shows. It begins empty, so only what is listed here is in it. */
+/** Decides what is mounted in a sandbox. Its file system starts empty, so only the paths listed here are visible. */
 
 export interface Shown {
   /** The path in the sandbox. */
   readonly path: string
-  /** The path on the machine, without links. */
+  /** The path on the host, with symbolic links resolved. */
   readonly real: string
 }
 
 export interface Hidden {
-  /** The path on the machine, without links. */
+  /** The path on the host, with symbolic links resolved. */
   readonly real: string
   readonly isFolder: boolean
 }
 
 export interface View {
   readonly readOnly: readonly Shown[]
-  /** These are covered wherever something in `readOnly` contains them. */
+  /** Paths that are masked wherever a `readOnly` mount contains them. */
   readonly hidden: readonly Hidden[]
-  /** None of them contains another mount, because the guest could put a link in the place of its mount point. */
+  /** A writable mount must not contain another mount, because the guest could replace that mount point with a link. */
   readonly writable: readonly Shown[]
   readonly devices: readonly string[]
-  /** Where the sandbox lists its own processes. */
+  /** The mount point of the sandbox's own procfs. */
   readonly procfs: string
 }
 
@@ -48,7 +48,7 @@ export function mountOptions({ readOnly, hidden, writable, devices, procfs }: Vi
   ]
   const depthOf = (path: string): number => path.split('/').filter(Boolean).length
   const inOrder = mounts.toSorted((one, other) => depthOf(one.path) - depthOf(other.path))
-  // Without the last option, a program could write beside its folder, and the files would vanish with the sandbox.
+  // Without `--remount-ro`, a program could write outside its folder, and those files would vanish with the sandbox.
   return [...inOrder.flatMap(({ options }) => options), '--remount-ro', '/']
 }
 

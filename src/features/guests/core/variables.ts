@@ -1,8 +1,8 @@
-/** The variables of a guest's command, and how they pass the programs outside the sandbox without acting on them. */
+/** The environment variables of a guest's command, which are wrapped so that they cannot affect the programs outside the sandbox. */
 
 type Variables = Readonly<Record<string, string>>
 
-/** Not the account's own path, because the data directory is often below that one, and is mounted in parts. */
+/** Differs from the account's real home, which often contains the data directory, parts of which are mounted in the sandbox. */
 export const GUEST_HOME = '/home/populi-guest'
 
 export const GUEST_DEFAULTS: Variables = {
@@ -30,7 +30,7 @@ export function unwrapVariables(env: Readonly<Record<string, string | undefined>
   for (const [name, value = ''] of Object.entries(env)) {
     const at = value.indexOf('=')
     if (!name.startsWith(WRAPPED)) outside.push(`${name}=${value}`)
-    // The guardian's marks stay as they are.
+    // The guest may not override the guardian's marker variables.
     else if (!value.startsWith('POPULI_EXECUTION_'))
       options.push('--setenv', value.slice(0, at), value.slice(at + 1))
   }

@@ -1,13 +1,13 @@
 /**
- * Tells the owner's programs from guests at the node's ports on loopback. A guest has the node's account and can clear its environment,
- * but it cannot leave its pid namespace. So a caller counts as a guest unless the kernel shows that it is something else.
+ * Distinguishes the owner's programs from guests on the node's loopback ports. A guest runs under the node's account and can clear its
+ * environment, but cannot leave its pid namespace. So a caller counts as a guest unless the kernel proves otherwise.
  */
 
 import type { Socket } from 'node:net'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { isHeldInOwnNamespace, otherEndOf } from '../../../os/index.ts'
 
-/** Namespaces are checked for at least this long after the last guest, which may not have been proven terminated. */
+/** Namespace checks continue at least this long after the last guest task, whose processes may still be running. */
 const AFTER_MS = 10_000
 
 export class Callers {
@@ -16,7 +16,7 @@ export class Callers {
   private stopWatching: StopTimer | undefined
   private wasIdle = false
   private hasGuestRun = false
-  /** A connection keeps its verdict, also when the guest has ended. */
+  /** Cached per connection, so a verdict still applies after the guest's task has ended. */
   private readonly verdicts = new WeakMap<Socket, Promise<boolean>>()
 
   constructor(scheduler: Scheduler, isGuestRunning: () => boolean) {
@@ -49,9 +49,9 @@ export class Callers {
   private async judge(socket: Socket): Promise<boolean> {
     if (!this.hasGuestRun) return false
     const isWatching = this.stopWatching !== undefined
-    // The kernel's table can skip a row while other sockets come and go.
+    // Reads twice, because the kernel's socket table can skip a row while other sockets open and close.
     const client = (await otherEndOf(socket)) ?? (await otherEndOf(socket))
-    // The kernel goes on sending what a program has written before its end.
+    // A missing client may be a guest that has exited: the kernel still delivers the data that it wrote.
     if (client === undefined) return true
     return isWatching && client.uid === process.geteuid?.() && !(await isHeldInOwnNamespace(client.inode))
   }

@@ -28,7 +28,7 @@ export const homesIn = (dataDir: string): string => join(dataDir, 'guests')
 
 export class Guests {
   readonly callers: Callers
-  /** From the last trial. Before the first one a command is simply tried, because it cannot start without its sandbox. */
+  /** The result of the last sandbox test. Before the first test, commands are attempted anyway: none can start without its sandbox. */
   blocker: Blocker | undefined
   private readonly host: Host
   private readonly sandbox: Sandbox
@@ -91,7 +91,7 @@ export class Guests {
   confine(record: OfferRecord, spec: ExecutionSpec): ExecutionSpec {
     const guest = this.guestOf(record)
     if (guest === undefined) return spec
-    // The submitter may have been trusted when its offer was accepted.
+    // Checked again, because the submitter may still have been trusted when its offer was accepted.
     const blocker = this.sandbox.plainBlocker()
     if (blocker !== undefined) throw new CodedError('guest.no_sandbox', { reason: blocker.cause })
     this.callers.guestStarts()
@@ -131,7 +131,7 @@ export class Guests {
       .find((peer) => this.isGuest(peer))
   }
 
-  /** The task inside which the command runs, or its own. */
+  /** The enclosing task of a `populi exec` command; otherwise the record itself. */
   private taskAround(record: OfferRecord): OfferRecord {
     const inside = record.work && commandOf(record.work)?.inside
     if (inside === undefined) return record
@@ -147,7 +147,7 @@ export class Guests {
   }
 }
 
-/** An engine hides neither the abstract sockets of the shared network namespace nor parts of a named path. */
+/** A container engine cannot hide the abstract sockets of the shared network namespace, or parts of a named path. */
 function inConfinedContainer(
   dataDir: string,
   spec: ExecutionSpec,

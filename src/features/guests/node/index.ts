@@ -10,7 +10,7 @@ import { type Host, loadTrusted, type Parts, saveTrusted, shortPeer } from '../.
 import type { GUESTS_CALLS } from '../spec.ts'
 import { Guests, homesIn } from './guests.ts'
 
-/** How soon a machine takes guests after its owner has installed bubblewrap. */
+/** The interval between sandbox tests, and so the longest delay before guests are accepted once bubblewrap is installed. */
 const TRIAL_EVERY_MS = 30_000
 
 const runsTasksOfOthers = ({ remote, runsNoCommands }: Host['config']): boolean =>
@@ -40,7 +40,7 @@ export async function create(host: Host): Promise<Parts<typeof GUESTS_CALLS>> {
   }
 }
 
-/** The submitters that a data directory of an older version knows keep the rights that they had. */
+/** When a data directory of an older version is upgraded, its existing submitters stay trusted. */
 async function trustedAtStart({ stores, registry, logger }: Host): Promise<readonly PeerId[]> {
   const saved = loadTrusted(stores.meta, logger)
   if (saved !== undefined) return saved
@@ -49,7 +49,7 @@ async function trustedAtStart({ stores, registry, logger }: Host): Promise<reado
   return known
 }
 
-/** A trial starts a process, so a mesh without guests makes none. */
+/** Tests the sandbox only if the mesh has guests, because each test starts a process. */
 function start(host: Host, guests: Guests): void {
   const { registry, scheduler, config, node } = host
   let wasTried = false
@@ -71,7 +71,7 @@ function start(host: Host, guests: Guests): void {
   void deleteFormerHomes(host)
 }
 
-/** Runs at the start, when no task uses them. Tasks can leave read-only folders, which `rm` alone cannot empty. */
+/** Runs at startup, when no task uses the home folders. Tasks can leave read-only folders, which `rm` alone cannot empty. */
 async function deleteFormerHomes({ dataDir, registry, logger }: Host): Promise<void> {
   for (const name of await readdir(homesIn(dataDir)).catch(() => [])) {
     if (registry.isAdmitted(name as PeerId)) continue

@@ -1,4 +1,4 @@
-/** The folders of this machine that a guest sees, and the secrets in them that it does not. */
+/** The host folders that are visible to a guest, and the secrets in them that are hidden. */
 
 import { accessSync, constants, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -11,7 +11,7 @@ import { type Hidden, isAtOrBelow, type Shown, type View } from '../core/mounts.
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/opt', '/etc', KERNEL_FOLDERS.sysfs]
 /** Often a link into `/run`. */
 const RESOLVER = '/etc/resolv.conf'
-/** Accounts of people begin here. Those of services have folders such as `/bin` as their home. */
+/** The first uid of human users. Service accounts are skipped, because their homes are folders such as `/bin`. */
 const FIRST_USER_ID = 1000
 
 /** @param named the owner's `[paths]` that the task has asked for. */
@@ -33,7 +33,7 @@ export function exposingPath(dataDir: string, named: readonly string[]): string 
   return shown(named).find((folder) => hidden.some(({ real }) => isAtOrBelow(real, folder.real)))?.path
 }
 
-/** Leaves out what does not exist, and what this account cannot reach. */
+/** Resolves symbolic links, and omits paths that do not exist or that this account cannot access. */
 export const shown = (paths: readonly string[]): readonly Shown[] =>
   paths.flatMap((path) => orNothing(() => [{ path, real: realpathSync(path) }]))
 
@@ -45,7 +45,7 @@ function homes(): readonly string[] {
   return [...orNothing(() => [homedir()]), ...listed]
 }
 
-/** What this account may read and others may not, such as a file with the node's tokens. */
+/** The paths that this account can read but others cannot, such as a file with the node's tokens. */
 export function privateIn(folder: string): readonly string[] {
   return orNothing(() => readdirSync(folder, { withFileTypes: true })).flatMap((entry) =>
     orNothing(() => {
@@ -58,7 +58,7 @@ export function privateIn(folder: string): readonly string[] {
   )
 }
 
-/** The guest has the account of the node, so what the node cannot read needs no cover. Other errors must not uncover anything. */
+/** The guest shares the node's account, so paths that the node cannot read need no masking. Other errors are thrown, to expose nothing. */
 function orNothing<Item>(read: () => readonly Item[]): readonly Item[] {
   try {
     return read()

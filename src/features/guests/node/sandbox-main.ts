@@ -1,7 +1,7 @@
 /**
- * Does what bubblewrap cannot do itself, and then becomes bubblewrap.
+ * Does the setup that bubblewrap cannot do itself, and then execs bubblewrap.
  *
- * Usage: node sandbox-main.ts BWRAP ARGUMENT..., with the guest's variables as `wrapVariables` gives them.
+ * Usage: node sandbox-main.ts BWRAP ARGUMENT..., with the guest's variables encoded by `wrapVariables`.
  */
 
 import { writeSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { OwnProcess } from '../../../os/native/index.ts'
 import { keyringFilter } from '../core/system-calls.ts'
 import { unwrapVariables } from '../core/variables.ts'
 
-/** As shells do for a program that cannot be executed. */
+/** The exit code that shells use for a program that cannot be executed. */
 const EXIT_NOT_STARTED = 126
 
 function refuse(cause: string): void {

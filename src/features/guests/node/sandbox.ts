@@ -1,4 +1,4 @@
-/** Turns a command into one that runs under bubblewrap, and tries whether that works on this machine. */
+/** Wraps a command so that it runs under bubblewrap, and tests whether the sandbox works on this machine. */
 
 import { execFile, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -68,7 +68,7 @@ export class Sandbox {
     this.searchPath = searchPath
   }
 
-  /** What is known without a trial. */
+  /** Returns a blocker that can be detected without starting the sandbox. */
   plainBlocker(): Blocker | undefined {
     if (this.isRoot) return AS_ROOT
     return this.find() === undefined ? MISSING : undefined
@@ -102,14 +102,14 @@ export class Sandbox {
     if (!isShown && !['/', '/tmp'].includes(cwd)) throw new CodedError('guest.folder_hidden', { path: cwd })
     const SHELL = existsSync('/bin/bash') ? '/bin/bash' : '/bin/sh'
     const env = { ...GUEST_DEFAULTS, SHELL, ...command.defaultEnv, ...command.env }
-    // A shell would drop a variable with any other name.
+    // A shell drops variables whose names are not identifiers, so the shell wrapper is skipped if there are any.
     const finder = Object.keys(env).every((name) => /^[A-Za-z_]\w*$/.test(name))
       ? ['/bin/sh', '-c', FIND_PROGRAM, 'sh']
       : []
     return {
       argv: [
         process.execPath,
-        // Otherwise Node.js takes some arguments of the guest, such as `--env-file`, for its own.
+        // Without `--`, Node.js would interpret some of the guest's arguments, such as `--env-file`.
         ...['--', PROGRAM, bwrap],
         ...[...this.optionsOf(bwrap), ...mountOptions(view), '--chdir', cwd, '--'],
         // The command must not inherit the signals that bubblewrap ignores.
@@ -122,11 +122,11 @@ export class Sandbox {
     }
   }
 
-  /** Runs a command that does nothing. */
+  /** Tests the sandbox by running `true` in it. */
   async trial(): Promise<Blocker | undefined> {
     const plain = this.plainBlocker()
     if (plain !== undefined) return plain
-    // It may have been updated.
+    // bubblewrap may have been updated since its options were cached.
     this.known = undefined
     const { argv, env } = this.around({ argv: ['true'], cwd: '/', env: {} }, undefined, [])
     const [program, ...rest] = argv

@@ -1,4 +1,4 @@
-/** Which machines sleep, and which one keeps a task. */
+/** Decides which machines are expected to sleep, and chooses the keeper of a task. */
 
 import type { NodeId, PeerId } from '../../../base/index.ts'
 import { type AdminState, blockerOf, isFrozen, type NodeRecord } from '../../../membership/index.ts'
@@ -12,11 +12,11 @@ export interface Machine {
   readonly adminState: AdminState
 }
 
-/** An admin without a vote has said so itself. */
+/** Whether the machine is expected to sleep. An admin declares this by opting out of voting. */
 export const sleeps = (record: NodeRecord | undefined): boolean =>
   record?.laptop === true || record?.fleet_role === 'workstation' || record?.voter_policy === 'never'
 
-/** Why a machine takes no task at all. */
+/** Why a machine cannot be a keeper, even when `--keeper` names it. */
 export function blockerToKeeping(
   { isAdmin, isThere, record, adminState }: Machine,
   needs: readonly string[] = [],
@@ -36,11 +36,11 @@ interface Wishes {
   readonly on: readonly string[]
   /** The keepers of unfinished tasks with the same folder. */
   readonly related: readonly PeerId[]
-  /** The protocol features of the task's options. */
+  /** The protocol features that the task's options require. */
   readonly needs?: readonly string[]
 }
 
-/** Why it is not chosen without `--keeper`. */
+/** Why the machine is not chosen as keeper unless `--keeper` names it. */
 function blockerToChoosing(machine: Machine, { on, needs = [] }: Wishes): string | undefined {
   const { record, name, adminState } = machine
   const blocker = blockerToKeeping(machine, needs)
@@ -56,7 +56,7 @@ function blockerToChoosing(machine: Machine, { on, needs = [] }: Wishes): string
 
 /** @returns the keeper, or why there is none. */
 export function chooseKeeper(others: readonly Machine[], wishes: Wishes): Machine | string {
-  // People switch machines with GPUs off sooner than a NAS.
+  // A machine with GPUs is more likely to be switched off than a NAS.
   const merits = ({ peer, name, record }: Machine): readonly boolean[] => [
     wishes.related.includes(peer),
     wishes.on.includes(name),

@@ -1,6 +1,6 @@
 /**
- * Downloads results from keepers. A keeper takes what was downloaded for a part of the next snapshot, so a folder gets no
- * download between a snapshot and the answer of its keeper.
+ * Downloads results from keepers. A keeper assumes that the next snapshot includes all downloaded results, so nothing is downloaded into
+ * a folder between taking a snapshot and receiving the keeper's answer.
  */
 
 import { type Clock, LIMITS, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
@@ -22,7 +22,7 @@ interface DownloadsInit {
 
 export class Downloads {
   private readonly init: DownloadsInit
-  /** By folder. */
+  /** Serializes the work on each folder. */
   private readonly turns = new Turns()
   private readonly failedAt = new Map<string, number>()
 
@@ -35,7 +35,10 @@ export class Downloads {
     return this.turns.run(folder, work)
   }
 
-  /** Gets what keepers have for a folder, before a command begins from it. @returns the tasks whose keeper is out of reach. */
+  /**
+   * Downloads a folder's pending results before a command starts from it.
+   * @returns the tasks whose keeper is unreachable, or whose results are still missing.
+   */
   async catchUp(path: string, isThere: (peer: PeerId) => boolean): Promise<readonly TaskId[]> {
     const { handOvers, scheduler } = this.init
     const open = (): readonly HandOverRecord[] =>
@@ -56,14 +59,14 @@ export class Downloads {
       .map(({ taskId }) => taskId)
   }
 
-  /** For a download that nobody waits for. */
+  /** Downloads in the background, unless the folder is busy or its last download failed recently. */
   async whenFree(entry: HandOverRecord): Promise<void> {
     const path = entry.folder?.path ?? ''
     const isPaused = this.init.scheduler.now() - (this.failedAt.get(path) ?? -RETRY_MS) < RETRY_MS
     if (!this.turns.isBusy(path) && !isPaused) await this.now(entry)
   }
 
-  /** A failure is in the records. @returns false when a hand-over keeps the folder from getting a download. */
+  /** Downloads the results, and stores any failure in the hand-over record. @returns false if an unanswered hand-over blocks downloads into the folder. */
   now({ folder, keeper, taskId }: HandOverRecord): Promise<boolean> {
     if (folder === undefined) return Promise.resolve(true)
     const { files, handOvers, clock, scheduler } = this.init
@@ -83,7 +86,7 @@ export class Downloads {
           handOvers.moved.set(taskId, { way: 'home', ...moved }),
         )
         this.failedAt.delete(path)
-        // Results can arrive before the keeper has reported them, so every unfinished task learns of the conflicts.
+        // Results can arrive before the keeper has reported them, so conflicts are recorded on every unfinished task.
         const isTold = (one: HandOverRecord): boolean =>
           one.taskId === taskId ||
           hasNewResults(one) ||

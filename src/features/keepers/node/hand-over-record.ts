@@ -1,4 +1,4 @@
-/** All that a machine keeps of a task that it has handed over. */
+/** The record that a machine stores for a task that it has handed over. */
 
 import { z } from 'zod'
 import type { UnixMs } from '../../../base/index.ts'
@@ -23,23 +23,23 @@ export const handOverSchema = z.object({
   atUnixMs: number,
   keeper: z.object({ peer: peerIdField, name: nodeIdField }),
   /**
-   * `offered`: the keeper may or may not have it. `withdrawn`: the same, and the user has cancelled it. `kept`: the keeper has it.
-   * `over`: it has ended, and its results are here.
+   * `offered`: the keeper may or may not have the task. `withdrawn`: the same, but the user has cancelled the task. `kept`: the keeper
+   * has the task. `over`: the task has ended, and its results are downloaded.
    */
   state: z.enum(['offered', 'withdrawn', 'kept', 'over']),
-  /** `cancel --force` has ended it here, and the keeper has not heard of that. */
+  /** `cancel --force` has ended the task locally, and the keeper has not been notified yet. */
   isGivenUp: optional(z.boolean()),
-  /** The user has cancelled it while the keeper was away. */
+  /** The user cancelled the task while the keeper was unreachable. */
   isCancelPending: optional(z.boolean()),
-  /** No keeper was in reach, and none has heard of the task, so another machine can still have it. */
+  /** The offer was never sent because no keeper was reachable, so another machine can still take the task. */
   isUnsent: optional(z.boolean()),
-  /** While the keeper has not answered. */
+  /** Present until the keeper answers. */
   offer: optional(offerSchema),
-  /** As it was typed. Absent for a task that was repeated at the keeper. */
+  /** The user's original request. Absent for a task that a retry at the keeper created. */
   request: optional(runRequestSchema),
   /** Whether this machine has a copy of the whole output, or the keeper had dropped it. */
   output: optional(z.enum(['copied', 'gone'])),
-  /** The newest view of the keeper. */
+  /** The task as the keeper last reported it. */
   task: taskSchema,
   folder: optional(
     z.object({
@@ -72,7 +72,7 @@ const NO_RESULTS = resultsMark({} as TaskView)
 export const hasNewResults = ({ folder, task }: HandOverRecord): boolean =>
   folder !== undefined && resultsMark(task) !== (folder.downloaded ?? NO_RESULTS)
 
-/** A view of the keeper as this machine shows it: with its own folder, in which results are only after the download. */
+/** Adapts the keeper's view of a task for this machine: the folder is the local one, and results count only once downloaded. */
 export function seenHere<View extends TaskView>(entry: HandOverRecord, reported: View): View {
   const { folder, keeper, request } = entry
   // A retry reads the sources of secrets on this machine, so the keeper must not choose them.
@@ -83,7 +83,7 @@ export function seenHere<View extends TaskView>(entry: HandOverRecord, reported:
   const isHere =
     view.taskId === entry.taskId ? resultsMark(view) === folder.downloaded : !hasNewResults(entry)
   const { refused, error } = folder.home ?? {}
-  // A download has the results of several tasks. The names of a task are complete unless it has many.
+  // One download holds the results of several tasks. A task lists all its result files in `names`, unless there are too many.
   const isOwn = ({ path }: { path: string }): boolean =>
     there !== undefined &&
     (there.files > there.names.length || there.names.some((name) => `${name}/`.startsWith(`${path}/`)))
@@ -111,7 +111,7 @@ export function seenHere<View extends TaskView>(entry: HandOverRecord, reported:
   }
 }
 
-/** The end of a task that no keeper reports. */
+/** Marks a task as ended locally, without a report from its keeper. */
 export const endedHere = (
   entry: HandOverRecord,
   state: 'failed' | 'cancelled',

@@ -1,6 +1,6 @@
 /**
- * The side of the machine that hands tasks over. A record is on disk before the keeper hears of the task. The offer is repeated
- * until the keeper has a verdict, and this machine starts the task itself only after a refusal.
+ * The sending side of a hand-over. The record is written to disk before the task is offered to the keeper. The offer is repeated until
+ * the keeper has a verdict, and this machine starts the task itself only after a refusal.
  */
 
 import {
@@ -37,7 +37,7 @@ import { type Answer, type Offer, REPORT, TAKE, type TaskReport, WITHDRAW } from
 import { Saved } from './saved.ts'
 
 const POLL_MS = 2000
-/** Without unfinished tasks, a keeper is only asked about retries that were typed elsewhere. */
+/** A keeper without unfinished tasks is polled only to discover retries that were requested on other machines. */
 const IDLE_POLL_MS = 10_000
 const ANSWER_POLL_MS = 100
 const TIMEOUT_MS = 10_000
@@ -49,17 +49,17 @@ interface HandOversInit {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly isThere: (peer: PeerId) => boolean
-  /** Called again and again while a task needs a keeper that is not there. */
+  /** Called repeatedly while the keeper of an unfinished task is unreachable. */
   readonly onMissed?: (keeper: PeerId) => void
-  /** For an unsent task whose keeper is still away: another keeper, or why the task stays here after all. */
+  /** Called for an unsent task whose keeper is still unreachable. Returns another keeper, or why the task stays on this machine. */
   readonly reconsider?: (entry: HandOverRecord) => Promise<HandOverRecord['keeper'] | CodedError | undefined>
   /** The machine has left the mesh for good. */
   readonly isGone: (peer: PeerId) => boolean
   /** The task, if it is in the journal of this machine. */
   readonly own: (id: TaskId) => Pick<Submission, 'cancel' | 'written'> | undefined
-  /** Resolves when the task is in that journal. */
+  /** Resolves when the task is in this machine's journal. */
   readonly submit: (request: RunRequest) => Promise<unknown>
-  /** The keeper has answered, so the snapshot is not needed any more, unless the task has stayed here. */
+  /** Called when the keeper has answered. After that, the snapshot is needed only if the task stays on this machine. */
   readonly onAnswered?: (entry: HandOverRecord, refusal: CodedError | undefined) => void
   /** Holds the values of secrets until the keeper has answered. A record has only their names. */
   readonly secrets?: Pick<TaskSecrets, 'valuesOf' | 'release'>
@@ -75,7 +75,7 @@ interface HandOversInit {
 export class HandOvers {
   private readonly init: HandOversInit
   private readonly entries: Saved<HandOverRecord>
-  /** One round at a time with each keeper, and at most one that waits. */
+  /** For each keeper, at most one sync round runs and at most one is queued. */
   private readonly rounds = new Map<PeerId, { last: Promise<void>; isWaiting: boolean; atMs: number }>()
   private lastChange: Promise<unknown> = Promise.resolve()
   /** Up to this time, each keeper has listed all tasks that it has from this machine. */
@@ -90,10 +90,10 @@ export class HandOvers {
     this.entries = new Saved(init.meta, 'hand-over/', handOverSchema, init.logger)
   }
 
-  /** Call this when the journal is read. */
+  /** Call this after the journal has been loaded. */
   start(): void {
     this.isRunning = true
-    // The journal must not drop a refused task whose record would start it again.
+    // Remove the records of refused tasks early: once the journal drops such a task, its record would start it again.
     for (const { taskId, keeper } of this.all()) if (this.init.own(taskId)) void this.sync(keeper.peer)
     this.pollSoon()
   }
@@ -135,7 +135,7 @@ export class HandOvers {
     this.pollSoon()
   }
 
-  /** Changes a record as it is then. @returns the record, if there still is one. */
+  /** Updates a record after all earlier updates have finished. @returns the record, if it still exists. */
   change(
     id: TaskId,
     changed: (entry: HandOverRecord) => HandOverRecord,
@@ -152,7 +152,7 @@ export class HandOvers {
     return done
   }
 
-  /** Resolves when the keeper has answered the offer, or `isOver` says so. */
+  /** Resolves when the keeper has answered the offer, or when `isOver` returns true. */
   async untilAnswered(
     { taskId, keeper }: Pick<HandOverRecord, 'taskId' | 'keeper'>,
     isOver: () => boolean,
@@ -192,7 +192,7 @@ export class HandOvers {
     const { isThere, own, isGone, clock } = this.init
     const entries = (): readonly HandOverRecord[] =>
       this.isRunning ? this.all().filter((entry) => entry.keeper.peer === keeper) : []
-    // A crash has come between the start of a refused task and the removal of its record.
+    // Recovers from a crash between starting a refused task locally and removing its record.
     for (const { taskId } of entries().filter((entry) => own(entry.taskId))) await this.stayed(taskId)
     for (const entry of entries().filter(({ state }) => state !== 'over'))
       if (isGone(keeper)) await this.fail(entry, `its keeper ${entry.keeper.name} has left the mesh`)
@@ -229,7 +229,7 @@ export class HandOvers {
     await this.entries.remove(over)
   }
 
-  /** The record says that a keeper may have the task before one hears of it. */
+  /** Decides where an unsent task goes. `isUnsent` is cleared on disk before any keeper receives the offer. */
   private async redirect(entry: HandOverRecord): Promise<void> {
     const { taskId, state, keeper } = entry
     if (state === 'withdrawn') return this.refused(entry, new CodedError('keeper.withdrawn', { taskId }))
@@ -239,7 +239,10 @@ export class HandOvers {
       await this.change(taskId, (now) => ({ ...now, keeper: next, isUnsent: undefined }))
   }
 
-  /** Offers go in order, because a task can come after an earlier one, and snapshots replace each other. An upload ends the round, so that it delays no other task. */
+  /**
+   * Offers are sent in order, because a task can depend on an earlier one, and snapshots replace each other. A pending upload ends the
+   * round, so that it delays no other task.
+   */
   private async offerAll(keeper: PeerId, entries: readonly HandOverRecord[]): Promise<void> {
     const withdrawnFirst = entries.toSorted(
       (one, other) => Number(one.state === 'offered') - Number(other.state === 'offered'),
@@ -247,7 +250,7 @@ export class HandOvers {
     for (const { taskId } of withdrawnFirst) if (!(await this.offer(taskId))) return void this.sync(keeper)
   }
 
-  /** @returns whether the record needs no more offer. */
+  /** @returns false if the offer must be sent again. */
   private async offer(taskId: TaskId): Promise<boolean> {
     const entry = this.entries.get(taskId)
     if (entry?.offer === undefined || !this.isRunning) return true
@@ -305,7 +308,7 @@ export class HandOvers {
         names: { taskId, idempotencyKey: offer.idempotencyKey },
       }).then(
         () => this.stayed(taskId),
-        // The task may be in the journal although the node stops.
+        // The task may have reached the journal even though the node is stopping.
         (thrown: unknown) =>
           /^(node\.stopping|store\.)/.test(toCodedError(thrown).code)
             ? Promise.reject(thrown)
@@ -314,7 +317,7 @@ export class HandOvers {
     onAnswered?.(entry, refusal)
   }
 
-  /** The task is in the journal of this machine now. */
+  /** Removes the hand-over record of a task that is in this machine's own journal. */
   private async stayed(taskId: TaskId): Promise<void> {
     await this.lastChange
     const [entry, submission] = [this.entries.get(taskId), this.init.own(taskId)]
@@ -325,7 +328,7 @@ export class HandOvers {
   }
 
   private async refresh(keeper: PeerId, entries: readonly HandOverRecord[]): Promise<void> {
-    // Results of a cancelled task come when somebody asks for them, on any machine.
+    // The results of a cancelled task can still arrive, because a user on any machine may request them.
     const open = entries.filter(
       ({ state, task }) => state === 'kept' || task.folder?.home?.state === 'kept' || task.folder?.unfetched,
     )

@@ -1,4 +1,4 @@
-/** Answers calls about tasks that this machine has handed over. The keeper answers most of them, and this machine adds its folder. */
+/** Answers calls about tasks that this machine has handed over. Most are forwarded to the keeper, and this machine adds the state of its local folder. */
 
 import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
@@ -27,7 +27,7 @@ const WITH_FOLDER: readonly string[] = [
   CORE_CALLS.retry,
   FILES_CALLS.results,
 ].map(({ route }) => route)
-/** The output of earlier attempts and of members stays at the keeper. */
+/** The output of earlier attempts, array members and ranks stays at the keeper. */
 const isOwnLog = ({ attempt, members }: LogRequest): boolean => attempt === undefined && members !== true
 
 const INDEX = 'POPULI_ARRAY_INDEX'
@@ -57,7 +57,7 @@ export class HandedTasks {
     return isAboutFiles && this.init.handOvers.all().length > 0 ? this.afterSearch(id, call, args) : undefined
   }
 
-  /** A retry that was typed on another machine makes a task of this one, which may have no record yet. */
+  /** A retry requested on another machine creates a task that belongs to this machine but may have no record here yet. */
   private async afterSearch(id: TaskId, call: Call, args: unknown[]): Promise<unknown> {
     const { anywhere, handOvers, host } = this.init
     const { holder } = await anywhere.mesh.locate(id)
@@ -148,7 +148,7 @@ export class HandedTasks {
     return seen ?? view
   }
 
-  /** The task is waited for however long its keeper is away. */
+  /** Waits for the task, no matter how long its keeper is unreachable. */
   private async wait(id: TaskId, signal: AbortSignal): Promise<TaskView> {
     const { handOvers } = this.init
     for (; ; await this.pause(signal)) {
@@ -206,7 +206,7 @@ export class HandedTasks {
     }
   }
 
-  /** The folder is uploaded as it is now, so the new task begins on this machine. */
+  /** A retry uploads the folder's current contents, so the new task is submitted from this machine. */
   private async retry(
     id: TaskId,
     entry: HandOverRecord,
@@ -216,7 +216,7 @@ export class HandedTasks {
     const { keeper, folder } = entry
     const isThere = machineOf(host, keeper.peer).isThere
     const repeated = await this.repeated(id, entry, onlyFailed)
-    // It begins with the results and checkpoints of the old task.
+    // The new task starts with the results and checkpoints of the old one.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {
       ...this.typedAs(repeated, id, folder?.path),
@@ -230,7 +230,7 @@ export class HandedTasks {
     return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView
   }
 
-  /** The new task may run here, so its command is one that was typed here. The keeper only selects it, and its members. */
+  /** The new task may run here, so its command must come from a locally stored request. The keeper only selects the request and the array members. */
   private typedAs(repeated: RunRequest, taskId: TaskId, folder: string | undefined): RunRequest {
     const { name, array, env } = repeated
     const index = /^\d+$/.test(env[INDEX] ?? '') ? { [INDEX]: env[INDEX] ?? '' } : {}
@@ -252,11 +252,11 @@ export class HandedTasks {
     return { ...typed, name, array, env: { ...typed.env, ...index } }
   }
 
-  /** Only the keeper knows the members, and their ends. Without it, a whole task can be repeated as it was typed. */
+  /** Only the keeper knows how each array member ended. Without the keeper, only the whole task can be retried, from its original request. */
   private async repeated(id: TaskId, entry: HandOverRecord, onlyFailed: boolean): Promise<RunRequest> {
     const { keeper, task, state, request } = entry
     const asTyped = state === 'over' && id === entry.taskId ? request : undefined
-    // These ends have come about on this machine.
+    // In these cases the task was ended by this machine, not by the keeper.
     if (asTyped !== undefined && (task.source === 'note' || entry.isGivenUp)) return asTyped
     try {
       return await this.init.host.node.rpc.request(

@@ -100,7 +100,7 @@ function connect(host: Host): {
     submit: (request) => core.submitHere(request),
     onAnswered: ({ taskId, folder }, refusal) => {
       if (newTasks.refusals.has(taskId)) newTasks.refusals.set(taskId, refusal)
-      // The hourly clean-up deletes a snapshot that is left.
+      // If this fails, the hourly clean-up deletes the snapshot.
       if (folder && !node.submitter.get(taskId)) files.forgetSnapshot(taskId).catch(() => undefined)
     },
     download: (entry) => downloads.whenFree(entry),

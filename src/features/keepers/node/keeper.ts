@@ -1,6 +1,6 @@
 /**
- * The keeper's side of a hand-over. It answers only with a verdict that is on disk, and never changes one: a task that it has
- * refused may run on the other machine, and one that it has taken must not begin again when the journal has dropped it.
+ * The keeper's side of a hand-over. A verdict is written to disk before it is sent, and never changes: a refused task may run on the
+ * sender, and an accepted task must not start again after the journal has dropped it.
  */
 
 import { z } from 'zod'
@@ -47,7 +47,7 @@ interface KeeperInit {
   readonly logger: Logger
   /** Resolves when the task is in the journal. */
   readonly submit: (request: RunRequest) => Promise<unknown>
-  /** Why this machine takes no task of that one now. */
+  /** Why this machine currently accepts no tasks from the given peer. */
   readonly blocker: (from: PeerId) => string | undefined
   readonly remembered?: (id: TaskId) => TaskView | undefined
   readonly files?: Pick<KeeperFiles, 'receive' | 'isSnapshot'> | undefined
@@ -59,7 +59,7 @@ interface Deciding {
   moved?: FilesProgress
 }
 
-/** The other machine repeats its request after these. */
+/** Errors after which the sender retries its request. */
 const isTransient = ({ code }: CodedError): boolean =>
   /^(net\.|operation\.|store\.|node\.stopping|files\.(process_lost|changed))/.test(code)
 
@@ -74,10 +74,10 @@ export class Keeper {
     this.verdicts = new Saved(init.meta, 'verdict/', verdictSchema, init.logger)
   }
 
-  /** Call this when the journal is read, before it can drop a task. */
+  /** Call this after the journal has been loaded, and before it can drop a task. */
   start(): void {
     const { rpc, submitter, logger } = this.init
-    // A crash has come between the two writes.
+    // Recovers from a crash between writing the task to the journal and writing its verdict.
     for (const { taskId, typedOn, partOf } of submitter.records())
       if (typedOn !== undefined && partOf === undefined && this.verdicts.get(taskId) === undefined)
         this.answer(taskId, async () => undefined).catch((err: unknown) =>
@@ -149,7 +149,7 @@ export class Keeper {
 
   private async decide(taskId: TaskId, take: () => Promise<void>): Promise<void> {
     const { submitter, remembered, clock } = this.init
-    // The history may outlast a verdict.
+    // A task may still be in the history after its verdict has been pruned.
     const isKnown = (): boolean => (submitter.get(taskId) ?? remembered?.(taskId)) !== undefined
     let refusal: Verdict['refusal']
     try {
@@ -175,7 +175,7 @@ export class Keeper {
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: this.init.self, why })
     const own = {
       ...request,
-      // The store of this machine may have another value under the same name.
+      // This machine's secret store may have a different value under the same name.
       ...(request.secrets && { secrets: namesOnly(request.secrets) }),
       awaitsStart: false,
       names: { taskId, idempotencyKey },

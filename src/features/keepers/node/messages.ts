@@ -22,12 +22,12 @@ export const offerSchema = z.object({
   idempotencyKey: word,
   /** Its `folder.path` is only the name of the folder. */
   request: runRequestSchema,
-  /** With a folder: its id, and the paths in it whose large earlier results the task needs. `isSnapshot` needs the feature `snapshots`. */
+  /** Set if the task has a folder: the folder's id, and the paths of large earlier results that the task needs. `isSnapshot` requires the feature `snapshots`. */
   files: optional(z.object({ workspace: word, wanted: list(text), isSnapshot: optional(z.boolean()) })),
 })
 export type Offer = z.infer<typeof offerSchema>
 
-/** `taken` and `refused` are final. A keeper that has lost a task it took sends no view. */
+/** `taken` and `refused` are final. `task` is absent if the keeper accepted the task and has since lost it. */
 const answerSchema = z.discriminatedUnion('verdict', [
   z.object({ verdict: z.literal('taken'), task: optional(taskSchema) }),
   z.object({ verdict: z.literal('refused'), error: peerErrorSchema }),
@@ -38,7 +38,7 @@ const answerSchema = z.discriminatedUnion('verdict', [
 ])
 export type Answer = z.infer<typeof answerSchema>
 
-/** Can be repeated at any time. */
+/** Offers a task to a keeper. Safe to repeat at any time. */
 export const TAKE = peerRequest('keeper.take', {
   roles: ADMIN,
   input: json(offerSchema),
@@ -54,14 +54,14 @@ export const WITHDRAW = peerRequest('keeper.withdraw', {
 
 const reportSchema = z.object({
   task: taskSchema,
-  /** It has ended, and no more results will arrive by themselves. */
+  /** The task has ended, and no more results will arrive automatically. */
   isSettled: z.boolean(),
   workspace: optional(word),
   isSnapshot: optional(z.boolean()),
 })
 export type TaskReport = z.infer<typeof reportSchema>
 
-/** The state of these tasks of the asking machine, and of its newer ones, which a retry at the keeper has made. */
+/** Returns the state of the caller's listed tasks, and of its newer tasks that retries at the keeper have created. */
 export const REPORT = peerRequest('keeper.report', {
   roles: ADMIN,
   input: z.object({
@@ -71,7 +71,7 @@ export const REPORT = peerRequest('keeper.report', {
   output: json(z.object({ reports: list(reportSchema), listedUntilUnixMs: optional(z.number()) })),
 })
 
-/** The request that repeats a task. It has the variables, so only the machine on which the task was typed gets it. */
+/** Returns the run request for a retry. It contains environment variables, so only the machine that the task came from gets it. */
 export const REPEAT = peerRequest('keeper.repeat', {
   roles: ADMIN,
   input: z.object({ taskId, onlyFailed: z.boolean() }),

@@ -38,7 +38,7 @@ import type { HandOvers } from './hand-overs.ts'
 /** `submit` returns after this time, and the hand-over goes on. */
 const ANSWER_MS_MAX = 3000
 
-/** When another machine is back, a task waits this long for its keeper before it stays here. */
+/** Once another machine is reachable, a task waits this long for its keeper, and then stays on this machine. */
 const RETURN_MS = 15_000
 
 type Dependency = NonNullable<RunRequest['after']>[number] & {
@@ -67,10 +67,10 @@ export function machineOf({ node, registry }: Host, peer: PeerId): Machine {
 
 export class NewTasks {
   private readonly init: NewTasksInit
-  /** The refusals for which `submit` still waits. */
+  /** The tasks whose verdict `submit` is waiting for, each with its refusal if one has arrived. */
   readonly refusals = new Map<TaskId, CodedError | undefined>()
 
-  /** Since when, and until when, tasks have waited for a keeper although another machine was there. */
+  /** The start and end of the period in which tasks have waited for a keeper while another machine was reachable. */
   private accompaniedAt = 0
   private consideredAt = Number.NEGATIVE_INFINITY
 
@@ -91,7 +91,7 @@ export class NewTasks {
     }
     const wanted = named ?? bound
     const keeper = wanted === undefined ? await this.choose(asked) : this.required(wanted, asked)
-    // A task that has ended elsewhere is waited for by nobody.
+    // Dependencies that have already ended on another machine are dropped from `after`.
     const peer = typeof keeper === 'object' ? keeper.peer : host.identity.peerId
     const kept = before.filter((one) => one.peer === peer && one.task.source !== 'history')
     const after = kept.map(({ taskId, anyEnd }) => ({ taskId, anyEnd }))
@@ -127,7 +127,7 @@ export class NewTasks {
     return peer
   }
 
-  /** A keeper that is away is waited for. @returns `undefined` for this machine. */
+  /** Checks a keeper that the task must use. An unreachable one is accepted and waited for. @returns `undefined` for this machine. */
   private required(peer: PeerId, request: RunRequest): Machine | undefined {
     const { host } = this.init
     if (peer === host.identity.peerId) return undefined
@@ -180,7 +180,7 @@ export class NewTasks {
     return found
   }
 
-  /** The machine that has to see the tasks in `--after` to their end. */
+  /** The machine that keeps the unfinished tasks in `--after`. */
   private keeperOf(before: readonly Dependency[]): PeerId | undefined {
     const { host, handOvers } = this.init
     const isDone = ({ task, anyEnd, taskId }: Dependency): boolean => {
@@ -198,7 +198,7 @@ export class NewTasks {
     return peers[0]
   }
 
-  /** @returns why a task of a machine that sleeps has no keeper, or `undefined` when it needs none. */
+  /** @returns the keeper, or the reason why none is available, or `undefined` if the task needs no keeper. */
   private async choose(request: RunRequest): Promise<Machine | string | undefined> {
     const { host, handOvers } = this.init
     const { node, identity, config, registry, core } = host
@@ -230,7 +230,7 @@ export class NewTasks {
       .filter(({ self, peer }) => !self && !node.orders.adminState(peer).isRetired)
     const machines = others.map(({ peer }) => machineOf(host, peer))
     const wishes = { on, related, needs: this.requiredFeatures(request) }
-    // Nothing can start before a machine returns, and then the task should not need this one.
+    // The task cannot start until another machine returns. Choose an offline keeper, so that the task does not need this machine then.
     const later =
       isAlone &&
       !startsHere &&
@@ -243,7 +243,7 @@ export class NewTasks {
     return chooseKeeper(machines, wishes)
   }
 
-  /** See `HandOvers`. A task goes where those in its `--after` have gone. */
+  /** See `HandOvers`. A task gets the same keeper as the tasks in its `--after`. */
   async reconsider({
     request,
     keeper,
@@ -257,7 +257,7 @@ export class NewTasks {
     if (typeof next === 'object' && !next.isThere) return undefined
     if (typeof next === 'object' && !(folder?.isSnapshot && host.node.features.lacks(next.peer, 'snapshots')))
       return { peer: next.peer, name: next.name }
-    // Machines that return together are found one after the other.
+    // Wait a while, because machines that come back together are discovered one at a time.
     this.accompaniedAt =
       host.scheduler.now() - this.consideredAt > RETURN_MS ? host.scheduler.now() : this.accompaniedAt
     this.consideredAt = host.scheduler.now()
@@ -266,7 +266,7 @@ export class NewTasks {
       : new CodedError('keeper.unfit', { node: keeper.name, why: 'it is out of reach' })
   }
 
-  /** `fits`: another machine can run the task, now or after a wait. A single task that would start here at once does so. */
+  /** `fits`: another machine can run the task, now or later. False for a single task that would start here immediately. */
   private async prospects(
     request: RunRequest,
   ): Promise<{ fits: boolean; startsHere: boolean; isAlone: boolean }> {
@@ -317,7 +317,7 @@ export class NewTasks {
     return { ...view, argv: request.argv, folder: view.folder && { ...view.folder, sent } }
   }
 
-  /** How a keeper will hold the folder, and what it cannot promise. */
+  /** Whether the keeper will store the folder as a snapshot, and warnings about what the task will not see. */
   private promiseOf(
     { peer, name, record }: Machine,
     { folder, after }: RunRequest,
@@ -326,7 +326,7 @@ export class NewTasks {
     const open = handOvers
       .all()
       .filter((one) => one.state !== 'over' && folder && one.folder?.path === folder.path)
-    // The results of tasks from before an upgrade gather in the keeper's copy, so their successors have to use that.
+    // Tasks from before an upgrade collect their results in the keeper's copy of the folder, so later tasks must use that copy too.
     const isSnapshot =
       knowsFeature(record, 'snapshots') &&
       open.every((one) => one.keeper.peer !== peer || one.folder?.isSnapshot)

@@ -1,4 +1,4 @@
-/** Copies the output of ended tasks from their keepers, so that this machine can print it on the train. */
+/** Copies the output of ended tasks from their keepers, so that this machine can print it offline. */
 
 import { type Logger, type TaskId, toCodedError } from '../../../base/index.ts'
 import { CORE_CALLS, type LogEvent, type LogRequest, type Report } from '../../../node/control/index.ts'

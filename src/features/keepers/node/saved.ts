@@ -3,7 +3,7 @@ import { type Logger, toCodedError } from '../../../base/index.ts'
 import { fromJson, toJson } from '../../../node/index.ts'
 import type { ListedMetaStore } from '../../../store/index.ts'
 
-/** Records about tasks among the node's small values, one for each task. `get` and `all` show only what is on disk. */
+/** One record per task in the node's meta store. `get` and `all` return only what has been written to disk. */
 export class Saved<Item extends { readonly taskId: string; readonly atUnixMs: number }> {
   private readonly meta: ListedMetaStore
   private readonly prefix: string

@@ -1,9 +1,9 @@
 /**
- * Runs a task on a legacy worker (ADR 0025). This execution is not a process here but an envelope in the inbox of that
- * worker. For the task core it is like any other: it runs under a lease of this node, prints, ends, and can be ended.
+ * Runs a task on a legacy worker (ADR 0025) by putting an envelope in that worker's inbox. The task core treats this like any other
+ * execution: it runs under this node's lease, produces output, ends, and can be stopped.
  *
- * Nobody can prove what a legacy worker does. So when a task is taken back from it, the end counts as unproven, and its
- * lease has to run out before another attempt begins.
+ * What a legacy worker does cannot be verified. So a task that is withdrawn from one does not count as terminated, and its lease must
+ * expire before another attempt begins.
  */
 
 import { type Clock, CodedError, type ErrorShape, LIMITS, toCodedError } from '../../../base/index.ts'
@@ -82,7 +82,7 @@ export class HandOver implements Execution {
     const { clock, scheduler, isThere } = this.parts
     const { nodeId } = this.worker
     const gone = lost(new CodedError('net.peer_unreachable', { peer: nodeId }).toShape())
-    // A legacy worker reads its inbox whatever was ordered, so a task that it must not begin is not put there.
+    // A legacy worker reads its inbox regardless of admin orders, so it must not be sent a task that it may not start.
     if (!isThere(nodeId)) return { ...gone, quiet: true }
     const id = await this.send(ENVELOPE_TYPE, this.envelope(), LIMITS.taskPriorityDefault)
     for (;;) {
@@ -92,7 +92,7 @@ export class HandOver implements Execution {
       if (this.isUnwanted || isLate || !isThere(nodeId)) break
       await sleep(scheduler, POLL_MS)
     }
-    // If the worker has not begun, it no longer finds the task. If it has, it may finish it.
+    // Removes the envelope, so that the worker cannot start the task. If the task has already started, it may still finish.
     await this.parts.mesh.acknowledge(this.worker.agent, id)
     await this.send(CANCEL_TYPE, { ...this.names(), reason: 'taken back' }, URGENT)
     if (this.isUnwanted) return { ...NOT_TERMINATED, cause: 'killed-on-order' }

@@ -1,6 +1,6 @@
 /**
- * Reads the folder in which a hub kept its JSON stores, and lists what a mesh can take over, and what it cannot and
- * why. The hub ignored its own write errors, so a file that cannot be read is named, and its content is not guessed.
+ * Reads a hub's folder of JSON stores, and lists what can be imported, what cannot, and why. The hub ignored its own write errors, so an
+ * unreadable file is reported, and its content is not guessed.
  */
 
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { rememberedToken } from '../../../http/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
 import { type HubItem, hubItemSchema } from '../spec.ts'
 
-/** The hub itself took a larger file for an empty one. */
+/** The hub itself treated a larger file as empty. */
 const FILE_BYTES_MAX = 67_108_864
 
 const FILES = {
@@ -62,7 +62,7 @@ const registry = z.object({
   nodes: z.array(z.looseObject({ id: z.string(), quarantined: z.boolean().nullish() })),
 })
 
-/** @throws CodedError `input.invalid` when it is no folder of a hub, or one of its files cannot be read. */
+/** @throws CodedError `input.invalid` if the folder has none of a hub's files, or one of them cannot be read. */
 export async function readHub(folder: string, now: UnixMs): Promise<HubContents> {
   const messages = await read(folder, FILES.messages, z.array(storedMessage))
   const leases = await read(folder, FILES.leases, z.array(storedLease))

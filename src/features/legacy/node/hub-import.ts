@@ -1,7 +1,4 @@
-/**
- * Takes over the content of a former hub at a running node. Each item is taken once, however often the import is
- * repeated.
- */
+/** Imports the data of a former hub into a running node. Each item is imported once, even if the import is repeated. */
 
 import { CodedError, type ErrorCode, LIMITS, type ScopeKey, toCodedError } from '../../../base/index.ts'
 import type { LegacyNodeRecord } from '../../../http/index.ts'
@@ -36,10 +33,7 @@ export class HubImport {
     this.registry = new LegacyRegistry(this.authority, init)
   }
 
-  /**
-   * Items are taken one after another, because messages arrive in rising order. @throws CodedError
-   * `authority.no_leader`, `mail.full`, …
-   */
+  /** Imports the items sequentially, because messages must arrive in ascending order of id. @throws CodedError `authority.no_leader`, `mail.full`, … */
   async take({ source, isTrial, items }: HubImportRequest): Promise<readonly HubOutcome[]> {
     await this.authority.confirmed()
     const outcomes: HubOutcome[] = []
@@ -102,7 +96,7 @@ export class HubImport {
     await this.authority.execute({ type: 'mail.deliver', ...mailOf(message), origin, rowsMax })
   }
 
-  /** The holder cannot renew its lease under the old id, but until the promised end no other node gets the key. */
+  /** The holder cannot renew the lease under its old id, but no other node gets the key before the original expiry. */
   private async takeLease({ scopeKey, holder, expiresUnixMs, record }: Item<'lease'>): Promise<void> {
     const leftMs = expiresUnixMs - this.init.clock.wall()
     if (leftMs <= 0) return
@@ -122,7 +116,7 @@ export class HubImport {
     })
   }
 
-  /** A node that the mesh does not know joins with the record that the hub had of it. */
+  /** Registers a node that the mesh does not know yet, using the hub's record of it. */
   private async meet(record: LegacyNodeRecord): Promise<void> {
     if (this.authority.machine.peerOf(record.id) !== undefined) return
     await this.registry.heartbeat({ capabilities: {}, version: 'unknown', ...record })

@@ -86,7 +86,7 @@ function toLegacyWorker(
   return { ...request, fallback, on: identity.nodeId, env: { ...env, ...variablesFor(worker, fallback) } }
 }
 
-/** A client sends many requests over one connection, and the kernel's table takes a millisecond to read. */
+/** Cached per socket: a client sends many requests over one connection, and reading the kernel's socket table takes a millisecond. */
 const accounts = new WeakMap<Socket, Promise<boolean>>()
 
 function isOwnAccount(socket: Socket): Promise<boolean> {
@@ -101,7 +101,7 @@ const routeName = ({ method, path }: { readonly method: string; readonly path: s
 const CLIENT_ROUTES = new Set(Object.values(LEGACY_ROUTES).map(routeName))
 const JOIN_ROUTES = new Set([LEGACY_ROUTES.join, LEGACY_ROUTES.heartbeat].map(routeName))
 
-/** Legacy clients retry after the status 503 of this error. */
+/** This error has HTTP status 503, which makes legacy clients retry. */
 function switchedOff(switches: Host['switches'], route: RouteName): CodedError | undefined {
   if (!CLIENT_ROUTES.has(route)) return undefined
   const name = JOIN_ROUTES.has(route) ? 'join' : 'clients'

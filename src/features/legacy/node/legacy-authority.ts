@@ -1,10 +1,9 @@
 /**
- * The authority as the façade's handlers use it at any node.
+ * Gives the façade's handlers access to the authority from any node.
  *
- * A change is one request to the leader, with the same (session, sequence) in all its tries, so that a change of leader
- * neither loses nor repeats it. A question is answered from this node's own state: the leader names an index that
- * covers everything acknowledged so far, and the answer is read when this node has applied that index. Questions within
- * one turn of the event loop share the request to the leader.
+ * A write is one request to the leader. All its retries use the same (session, sequence), so that a change of leader neither loses nor
+ * repeats it. A read is served from local state: the leader returns a read index that covers all acknowledged writes, and this node waits
+ * until it has applied that index. Reads in the same turn of the event loop share one request to the leader.
  */
 
 import type { AuthorityStateMachine, ClientCommand } from '../../../authority/index.ts'
@@ -49,7 +48,7 @@ export interface LegacyAuthorityInit {
   readonly scheduler: Scheduler
   /** The TTL of leases and claims. */
   readonly leaseTtlMs: number
-  /** Messages that are kept, including acknowledged ones. */
+  /** The maximum number of stored messages, including acknowledged ones. */
   readonly messagesMax: number
 }
 
@@ -61,7 +60,7 @@ export class LegacyAuthority {
     this.init = init
   }
 
-  /** Leases, claims and nodes have their times by the leader's clock. */
+  /** The timestamps of leases, claims and nodes use the leader's clock. */
   get now(): UnixMs {
     return this.init.node.authorityNow
   }
@@ -75,14 +74,14 @@ export class LegacyAuthority {
     try {
       return (await this.init.node.client.execute(command, TIMEOUT_MS)).answer
     } catch (thrown) {
-      // Nobody can say whether the command was executed before the session was forgotten, so this is not a refusal.
+      // The command may have been executed before the session expired, so this must not be reported as a refusal.
       if (toCodedError(thrown).code === 'authority.session_expired')
         throw new CodedError('authority.overloaded')
       throw thrown
     }
   }
 
-  /** Returns `undefined` for a refusal that is itself an answer. */
+  /** Like `execute`, but returns `undefined` for an expected refusal, which `isAnswer` selects. */
   async attempt(
     command: ClientCommand,
     isAnswer: (code: ErrorCode) => boolean,
@@ -95,7 +94,7 @@ export class LegacyAuthority {
     }
   }
 
-  /** Resolves when this node's own state can answer. @throws CodedError `authority.no_leader`, `operation.timeout` */
+  /** Resolves when the local state includes all acknowledged writes. @throws CodedError `authority.no_leader`, `operation.timeout` */
   confirmed(): Promise<void> {
     this.reading ??= new Promise((resolve, reject) => {
       this.init.scheduler.after(0, () => {

@@ -1,6 +1,6 @@
 /**
- * Runs commands here, except those that were requested on a legacy worker, which it hands over (`hand-over.ts`). When the
- * core repeats such a task because the legacy worker was lost, it runs here, if its user allowed that.
+ * Runs commands locally, but hands over those that target a legacy worker (`hand-over.ts`). If that worker is lost, the retry runs
+ * locally, provided that the user allowed it.
  */
 
 import type { Execution, ExecutionSpec, OutputReader } from '../../../exec/index.ts'
@@ -20,7 +20,7 @@ const SILENCE_MS_MAX = 100_000
 /** Number of handed-over tasks that are remembered. An older one would be handed over again. */
 const REMEMBERED_MAX = 1000
 
-/** The variables of a task that a legacy worker shall execute. */
+/** The environment variables that route a task to a legacy worker. */
 export const variablesFor = (
   { nodeId, agent }: LegacyWorker,
   fallback: Fallback,
@@ -28,7 +28,7 @@ export const variablesFor = (
   [fallback === 'local' ? VARIABLE : ONLY_VARIABLE]: `${agent}@${nodeId}`,
 })
 
-/** `undefined`: the node takes no work, or this node hands none over. @param record the node's own record. */
+/** Returns `undefined` if the legacy node has no agent label, or remote work is off on this node. @param record the legacy node's own record. */
 export function legacyWorkerOf(
   { remote }: Pick<WholeConfig, 'remote'>,
   nodeId: string,
@@ -49,7 +49,7 @@ export class LegacyExecutor implements Executor {
   private readonly parts: () => HandOverParts
   private readonly handedOver = new Set<string>()
 
-  /** @param parts called with the first task of this kind. */
+  /** @param parts called only when a task is handed over to a legacy worker. */
   constructor(executor: Executor, parts: () => HandOverParts) {
     this.executor = executor
     this.parts = parts

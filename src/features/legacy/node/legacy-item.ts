@@ -1,4 +1,4 @@
-/** One envelope of a legacy orchestrator, from the row in the inbox to the result in the sender's inbox. */
+/** Processes one envelope from a legacy orchestrator: leases its inbox row, runs the task, and delivers the result to the sender. */
 
 import { createHash } from 'node:crypto'
 import { CodedError, LIMITS, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
@@ -16,18 +16,18 @@ import {
 /** The delay between retries while the mesh cannot answer. */
 const PAUSE_MS = 500
 const RENEWALS_PER_TTL = 3
-/** The work is ended when this fraction of the TTL has passed without a renewal, because ending it takes time too. */
+/** The work is cancelled after this fraction of the TTL without a renewal, which leaves time to stop before the lease expires. */
 const GIVE_UP_TTL_RATIO = 2 / 3
-/** As many bits as the id of any task has. */
+/** The same width as every other task id. */
 const TASK_ID_BITS = 49
 
 /** A lease that is held while the task runs, and its holder. */
 type Held = Pick<ExecLease, 'leaseId' | 'holderNodeId'>
 
 export interface LegacyItemInit {
-  /** The agent whose inbox it is. */
+  /** The agent whose inbox holds the envelopes. */
   readonly agent: string
-  /** For a shell; gets the envelope on its standard input, and what it prints is the result. */
+  /** A shell command that reads the envelope from standard input and prints the result. */
   readonly command: string
   readonly nodeId: string
   readonly mesh: LegacyMesh
@@ -69,12 +69,12 @@ export class LegacyItem {
     const own = await this.lease(`mail:${this.row.id}`)
     if (own === undefined) return
     try {
-      // The previous holder of the lease may have finished it a moment ago, before this node heard of it.
+      // The previous lease holder may have just finished this item, which the local replica may not show yet.
       if (!(await this.isOpen())) return
       const theirs = await this.leaseOfTask()
       if (theirs === undefined) return
       await this.execute([own, theirs])
-      // A lease that the sender took is returned by its holder, after it has read the result.
+      // If the sender acquired the lease, the sender releases it after reading the result.
       if (theirs.holderNodeId === nodeId) await mesh.release(String(theirs.leaseId), nodeId)
     } finally {
       await mesh.release(String(own.leaseId), nodeId).catch(() => undefined)
@@ -87,7 +87,7 @@ export class LegacyItem {
     return newest?.id === id
   }
 
-  /** `undefined`: another node has it. */
+  /** Returns `undefined` if another node holds the lease. */
   private async lease(scopeKey: string): Promise<Held | undefined> {
     try {
       return await this.init.mesh.grant(scopeKey, this.init.nodeId)
@@ -98,8 +98,8 @@ export class LegacyItem {
   }
 
   /**
-   * While this lease lasts, no other node runs the task. It is the lease of the sender or, if the sender took none, one
-   * of this node. `undefined`: the lease cannot be had now, or is lost for good.
+   * The lease that keeps other nodes from running the task: the sender's lease or, without one, a new lease for this node. Returns
+   * `undefined` if another node holds the lease, or the sender has lost it.
    */
   private async leaseOfTask(): Promise<Held | undefined> {
     const { exec_lease_id: id, task_id } = this.envelope
@@ -121,7 +121,7 @@ export class LegacyItem {
     }
   }
 
-  /** `undefined`: nobody wants a result. */
+  /** Runs the task and builds its result. Returns `undefined` if the item was cancelled. */
   private async result(): Promise<RemoteTaskResult | undefined> {
     const { task_id } = this.envelope
     const about = { idempotency_key: this.key, task_id }
@@ -144,10 +144,7 @@ export class LegacyItem {
     return { ...about, success: false, result: printed.stdout, error: `${why}\n${printed.stderr}`.trim() }
   }
 
-  /**
-   * The task's id follows from its key, and the name of its lease from the id. So it is the same task at whichever node
-   * and however often it is submitted.
-   */
+  /** The task id is derived from the idempotency key, and the lease name from the id, so every submission on any node is the same task. */
   private submit(): Submission {
     const { submitter, command, nodeId } = this.init
     const digest = createHash('sha256').update(`${this.row.sender}\u001f${this.key}`).digest()

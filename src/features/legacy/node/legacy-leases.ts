@@ -12,13 +12,10 @@ import type { ExecLease } from '../../../http/index.ts'
 import type { LegacyAuthority } from './legacy-authority.ts'
 import { claimerNamed, leaseIdOf } from './legacy-names.ts'
 
-/**
- * A lease whose promised end has passed ends within a moment, unless the leader has just changed and must wait for the
- * whole span.
- */
+/** How long to wait for an expired lease to be removed. That takes a moment, unless a new leader must first wait a full TTL. */
 const ENDING_MS = 1500
 const POLL_MS = 50
-/** The leader ends a lease at the time that its client was told, and this node hears of it a moment later. */
+/** The leader ends a lease at the expiry time given to its client. This allows for the delay until this node sees that. */
 const EXPIRY_MS = 200
 
 interface LegacyLeasesInit {
@@ -69,8 +66,7 @@ export class LegacyLeases {
       await authority.pause(POLL_MS)
     const { now, machine } = authority
     return machine.leases().map(({ leaseId, scopeKey, holder, client, ttlMs }) => {
-      // A node renews its lease while it needs it. For clients, a new leader adds a whole span to the end that they
-      // were told.
+      // Reports a full TTL if no future expiry is known: nodes keep renewing their leases, and a new leader extends clients' leases by a TTL.
       const isTold = client !== undefined && client.untilUnixMs > now
       const expiresUnixMs = isTold ? client.untilUnixMs : unixMs(now + ttlMs)
       return { leaseId, scopeKey, holderNodeId: client?.nodeId ?? nameOf(holder) ?? holder, expiresUnixMs }

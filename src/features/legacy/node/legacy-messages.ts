@@ -30,7 +30,7 @@ export function mailOf(message: NewMessage) {
   return { priority, dedupeKey, ...words, content }
 }
 
-/** @param claim the claim of the client that handles the message now. */
+/** @param claim the current claim on the message, if any. */
 export function storedMessage(
   message: MailMessage,
   claim: { readonly nodeId: string; readonly untilUnixMs: UnixMs } | undefined,

@@ -1,7 +1,4 @@
-/**
- * Names and ids as legacy clients write them. Some texts cannot be a name, or do not fit into a command. They are
- * answered like unknown names, after the same checks.
- */
+/** Parses names and ids from legacy clients. A malformed or oversized value goes through the same checks as an unknown one, and gets the same answer. */
 import { CodedError, type LeaseId, LIMITS, leaseIdFromText } from '../../../base/index.ts'
 
 /** No lease and no message has this id. */
@@ -22,7 +19,7 @@ export function leaseIdOf(text: string): LeaseId {
   }
 }
 
-/** The contract's ids have 64 bits. No message has an id that a JavaScript number cannot hold. */
+/** The legacy API has 64-bit ids, but no stored message has an id beyond JavaScript's safe integers. */
 export function addressOf(
   receiver: string,
   id: number,

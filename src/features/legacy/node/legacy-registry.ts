@@ -16,9 +16,9 @@ import type { NewOrder } from '../../../node/index.ts'
 import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
 import { checkBytes, checkSize } from './legacy-messages.ts'
 
-/** Clients that join concurrently may take the slot that one of them has freed. These retries are enough for a few dozen. */
+/** A slot that one joining client frees may be taken by another. This many attempts are enough for a few dozen concurrent joins. */
 const JOIN_TRIES_MAX = 8
-/** How long an admin's request waits for peers that do not answer. All others have the order by then. */
+/** How long an admin's request waits for unresponsive peers. All other peers have received the order by then. */
 const TELL_MS = 1000
 
 type RegisterCommand = Extract<ClientCommand, { readonly type: 'legacy.join' | 'legacy.beat' }>
@@ -95,9 +95,9 @@ export class LegacyRegistry {
   }
 
   /**
-   * Programs without a fixed name join with a new one at each start, and would fill the table for an hour. So the node
-   * that was silent longest is removed, by a command of its own that every version applies alike. `undefined`: other
-   * clients took the place, or no node can be removed.
+   * Clients without a fixed name join under a new one at each start, and would fill the table for an hour. So a full table evicts the
+   * node that has been silent longest, with a separate command that all versions apply identically. Returns `undefined` if other clients
+   * took the freed slot, or no node can be evicted.
    */
   private async registered(command: RegisterCommand): Promise<{ readonly id: number } | undefined> {
     for (let tries = 0; tries < JOIN_TRIES_MAX; tries += 1) {
@@ -111,9 +111,7 @@ export class LegacyRegistry {
     return undefined
   }
 
-  /**
-   * A node that holds a lease, or that an admin gave an order about, is not removed, because both would end with it.
-   */
+  /** Skips nodes with a lease or an active admin order, because removing the node would end the lease or order. */
   private longestSilent(): LegacyNode | undefined {
     const { machine } = this.authority
     const holders = new Set(machine.leases().map(({ client }) => client?.nodeId))
@@ -155,10 +153,7 @@ interface Moment {
   readonly wall: UnixMs
 }
 
-/**
- * Returns `undefined` for a machine that this node has never heard from. The machine's own statements about admin orders
- * are replaced, because they say what it believes and not what holds.
- */
+/** Returns `undefined` for a machine that this node has never seen. The admin state that the machine reports may be wrong, so it is replaced by the actual orders. */
 function machineRecord(
   { peer, nodeId, record, lastSeen, status }: MemberView,
   says: Says,
@@ -178,7 +173,7 @@ function legacyRecord(
   wall: UnixMs,
 ): LegacyNodeRecord {
   const { maintenance, maintenance_until_unix_ms: until, ...own } = record
-  // Only a maintenance can be over. Without one, the node's own number is returned as it was sent.
+  // The end time matters only if `maintenance` is true. Otherwise it is returned as the node sent it.
   const isOver = maintenance === true && typeof until === 'number' && until <= wall
   const kept = isOver ? {} : { maintenance, maintenance_until_unix_ms: until }
   return {
@@ -190,7 +185,7 @@ function legacyRecord(
   }
 }
 
-/** An order that was lifted is reported as lifted. A maintenance that ended by itself is not reported. */
+/** The record fields for admin orders. A lifted order is reported as `false`, and an expired maintenance is omitted. */
 function ordered(subject: PeerId, says: Says, now: UnixMs): Readonly<Record<string, unknown>> {
   const [quarantine, retire, maintenance] = [
     says(subject, 'quarantine'),

@@ -18,7 +18,7 @@ const POLL_MS = 500
 interface LegacyWorkInit extends LegacyItemInit {
   /** The inbox as this node knows it, the newest message first. */
   readonly inbox: () => readonly StoredMessage[]
-  /** Each poll checks whether this node still takes new work of others. */
+  /** Read on each poll, to check whether this node still accepts work from others. */
   readonly remote: { readonly lends: boolean }
   readonly logger: Logger
 }
@@ -56,7 +56,7 @@ export class LegacyWork {
     }
   }
 
-  /** @returns the keys of the tasks that nobody wants any more. */
+  /** Applies the cancel messages in the inbox. @returns the idempotency keys of the cancelled tasks. */
   private takeBack(rows: readonly StoredMessage[]): ReadonlySet<string> {
     const keys = new Set<string>()
     for (const row of rows) {
@@ -64,7 +64,7 @@ export class LegacyWork {
       const cancel = parsedPayload(remoteTaskCancel, row)
       if (cancel !== undefined) keys.add(cancel.idempotency_key)
       const isOpen = rows.some((one) => one.type === ENVELOPE_TYPE && keyOf(one) === cancel?.idempotency_key)
-      // While the envelope is there, the node that works on it still has to read this message.
+      // The cancel message must stay as long as its envelope, so that the node that runs the task can read it.
       if (!isOpen) this.acknowledge(row)
     }
     for (const item of this.items.values()) if (keys.has(item.key)) item.cancel()

@@ -9,11 +9,11 @@ export interface AgentCall {
   readonly cli: Cli
   readonly agent: string
   readonly rights: AgentRights
-  /** Aborts when the client has cancelled the call, or has gone. */
+  /** Aborts when the client cancels the call or disconnects. */
   readonly signal: AbortSignal
   /** From `performance.now()`. */
   readonly begunMs: number
-  /** Runs `work` after all work that earlier calls of this server have passed here. */
+  /** Runs `work` after all work that earlier tool calls have queued with this method. */
   inTurn<Result>(work: () => Promise<Result>): Promise<Result>
 }
 
@@ -23,12 +23,12 @@ export function cliIn(cli: Cli, cwd: string, deps = cli.deps, notes: string[] = 
     notes.push(`${data}`.replace(/^populi: /, '').trim())
   }
   const sink = { value: { isTerminal: false, columns: undefined, write } }
-  // Spreading would read the getters of the process.
+  // Uses a prototype, because spreading would invoke the getters that read the process state.
   const io: CliIo = Object.create(cli.io, { cwd: { value: cwd }, stdout: sink, stderr: sink })
   return Object.assign(new Cli(io, deps, cli.features), { dataDir: cli.dataDir, profile: cli.profile })
 }
 
-/** Asks with a call that came with version 0.3, because `status` takes seconds while the mesh has no leader. @throws CodedError */
+/** Detects an old node with a call added in version 0.3, because `status` takes seconds while the mesh has no leader. @throws CodedError */
 export async function refuseOldNode(cli: Cli): Promise<void> {
   try {
     await cli.clientOf(ANYWHERE_CALLS).searchTasks({ limit: 1 })
@@ -51,7 +51,7 @@ export function unlessAborted<Result>(
   })
 }
 
-/** Runs `work` with a signal that aborts with the call, or `afterMs` after its begin. */
+/** Runs `work` with a signal that aborts when the call is cancelled, or `afterMs` after the call began. */
 export async function within<Result>(
   { signal, begunMs }: Pick<AgentCall, 'signal' | 'begunMs'>,
   afterMs: number,

@@ -62,7 +62,7 @@ function realFolder(path: string): string {
   try {
     if (statSync(path).isDirectory()) return realpathSync(path)
   } catch {
-    // The same error says what is expected.
+    // Falls through to the error below, which says what is expected.
   }
   throw new CodedError('input.invalid', { field: '--folder', got: path, accepts: 'a folder that exists' })
 }

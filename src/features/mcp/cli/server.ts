@@ -24,7 +24,7 @@ const INSTRUCTIONS =
 
 type Given = Readonly<Record<string, unknown>>
 
-/** Resolves when the client has gone. */
+/** Resolves when the client has disconnected. */
 export async function serve(cli: Cli, mesh: MeshOptions, rights: AgentRights): Promise<void> {
   const calls = new ToolCalls(cli, mesh, rights)
   const { promise: closed, resolve: onClosed } = Promise.withResolvers<void>()
@@ -84,7 +84,7 @@ class ToolCalls {
   private readonly cli: Cli
   private readonly mesh: MeshOptions
   private readonly rights: AgentRights
-  /** A call stays here until the node has answered, also after its timeout. */
+  /** A call stays in this set until the node has answered, even after the call has timed out. */
   private readonly running = new Set<Promise<unknown>>()
   private turn: Promise<unknown> = Promise.resolve()
 
@@ -98,7 +98,7 @@ class ToolCalls {
     return Promise.allSettled(this.running)
   }
 
-  /** Never rejects. A failure is a result, so that the model reads it. */
+  /** Never rejects. A failure is returned as a tool result, so that the model can read it. */
   async answer(tool: Tool, given: Given, agent: string, signal: AbortSignal): Promise<CallToolResult> {
     const { deps } = this.cli
     const connect: CliDeps['connect'] = (dataDir, calls) => deps.connect(dataDir, calls, undefined, agent)
@@ -131,7 +131,7 @@ class ToolCalls {
   }
 }
 
-/** Without the option for the mesh, the command in a hint would act on another one. */
+/** Adds the option that selects the mesh, without which the command in a hint would act on a different mesh. */
 function sentenceFor(error: CodedError, { dataDir, meshWords }: Cli): string {
   const [message, hint] = [withToolNames(error.message), withToolNames(error.hint)]
   const needsMesh = dataDir !== '' && meshWords.length > 0 && /`populi (?!mcp)/.test(hint)

@@ -35,7 +35,7 @@ export const WORK = {
 }
 type Work = z.output<z.ZodObject<typeof WORK>> & { readonly timeout?: string }
 
-/** The further arguments of `run` and `submit`. */
+/** The additional arguments of `run` and `submit`, derived from the task options. */
 export const buildToolArguments = (table: readonly TaskOption[]): z.ZodRawShape =>
   Object.fromEntries(
     table.flatMap((option) => {
@@ -103,7 +103,7 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
   }
 }
 
-/** The options of `populi run` read the values, so both accept the same. */
+/** Parses the values with the option parser of `populi run`, so that the tool and the CLI accept the same input. */
 async function optionsOf(cli: Cli, { command: _, files, folder, ...named }: Work): Promise<TaskFlags> {
   const command = addTaskFlags(cli, new Command().exitOverride(), 'mcp')
   const words = Object.entries(named).flatMap(([name, value]) =>
@@ -133,7 +133,7 @@ function variablesOf(
   return Object.fromEntries(all.flatMap(([name, value]) => (value === null ? [] : [[name, value]])))
 }
 
-/** Every task would be called `sh` otherwise. Other machines see the name, so it is never a variable or an argument. */
+/** The default task name, which would otherwise always be `sh`. Other machines see it, so it never includes a variable or an argument. */
 function programOf(command: string): string | undefined {
   const [, program] = /^([\w./-]+)([\s;&|]|$)/.exec(command) ?? []
   return basename(program ?? '').slice(0, LIMITS.taskNameCharsMax) || undefined
@@ -150,7 +150,10 @@ function startFolder(call: AgentCall, folder: string | undefined): string {
   })
 }
 
-/** `--with` follows the links that it names, and none that a pattern matches. Env files stay here, even if `--with` names them. */
+/**
+ * Restricts the upload to the agent's folder. `--with` follows symlinks that it names, but not those that a pattern matches. Env files
+ * are never uploaded, even if `--with` names them.
+ */
 function confined(
   call: AgentCall,
   folder: NonNullable<RunRequest['folder']>,
@@ -159,14 +162,14 @@ function confined(
   const { path, also, alsoIfThere = [], checkpoint = [], keep = [] } = folder
   allowedPath(call, path)
   for (const named of [also, alsoIfThere, checkpoint].flat()) {
-    // These paths become lines of an ignore file, where such characters could name another one.
+    // These paths become lines of an ignore file, where a backslash or control character could select a different path.
     if (/[\\\p{Cc}]/u.test(named))
       throw new CodedError('input.invalid', { field: 'with', got: named, accepts: 'a path without escapes' })
     allowedPath(call, join(path, named))
   }
   if (envFiles.length === 0) return folder
   const real = envFiles.map(realPath)
-  // A file has further names through each link that `--with` follows.
+  // Each symlink that `--with` follows can expose an env file under another path.
   const ways = [
     '',
     ...[also, alsoIfThere, checkpoint]

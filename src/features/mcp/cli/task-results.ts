@@ -1,4 +1,4 @@
-/** A task and its output, as results of tools. */
+/** Formats a task and its output as tool results. */
 
 import { commandLine, LIMITS, type TaskId } from '../../../base/index.ts'
 import { homeRemarks, homeText, leftText, sentenceOf, staysText } from '../../../cli/render/index.ts'
@@ -26,7 +26,7 @@ export function commandOf({ argv }: TaskView): string {
   return cut(argv.length === 3 && program === 'sh' && option === '-c' ? line : commandLine(argv))
 }
 
-/** With the explanation of a task that waits or has found no machine. */
+/** Includes a scheduling explanation if the task is waiting or found no machine. */
 export async function reportOf(call: AgentCall, task: TaskDetailView, explains = false): Promise<object> {
   const files = [homeText(task) ?? [], staysText(task) ?? [], homeRemarks(task)].flat()
   const left = leftText(task)
@@ -44,7 +44,7 @@ export async function reportOf(call: AgentCall, task: TaskDetailView, explains =
   }
 }
 
-/** The node knows the names of the largest files. The others are found by the time at which they were placed. */
+/** The node knows only the names of the largest files. For the rest, a `find` command selects by download time. */
 function downloadedBy({ folder, createdUnixMs }: TaskView): readonly string[] | undefined {
   if (folder?.home?.state !== 'home' || folder.home.files === 0) return undefined
   const { names, files } = folder.home
@@ -85,7 +85,7 @@ export async function reportWithOutput(call: AgentCall, id: TaskId): Promise<obj
 /** Thrown to end the stream of output. */
 const PAGE_ENDS = Symbol('the page ends')
 
-/** One page. It ends before a gap, so that its text has none. @param asked a position; a negative one counts from the end. */
+/** Reads one page of output. A page stops at a gap, so its text is contiguous. @param asked a byte offset; a negative one counts from the end. */
 export async function outputOf(
   call: AgentCall,
   task: TaskDetailView,
@@ -112,7 +112,7 @@ export async function outputOf(
     if (thrown !== PAGE_ENDS) throw thrown
     more = true
   }
-  // Bytes that a gap follows will never be completed.
+  // An incomplete character just before a gap will never be completed.
   const isLast = more ? length < bytes.length : endedUnixMs !== undefined
   const page = pageOf(bytes.subarray(0, length), from + missing, isLast)
   return { ...page, more, missingBytes: missing === 0 ? undefined : missing }

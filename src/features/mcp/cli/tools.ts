@@ -204,8 +204,8 @@ async function cancel({ cli }: AgentCall, id: TaskId): Promise<void> {
 }
 
 /**
- * The agent learns the id of a new task even if the report fails, because it would otherwise submit the task again. After a cancelled
- * call it learns nothing, so the task is cancelled.
+ * Returns the new task's id even if the report fails, because the agent would otherwise submit the task again. A cancelled call cannot
+ * return the id, so its task is cancelled too.
  */
 async function handOver(call: AgentCall, id: TaskId, report: () => Promise<object>): Promise<object> {
   const result = await report().catch((thrown: unknown) => ({

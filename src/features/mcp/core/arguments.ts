@@ -1,4 +1,4 @@
-/** The arguments of tools. Their schemas are plain, because clients refuse others, and they accept what models send instead. */
+/** Parses tool arguments. The published schemas are simple, because clients reject complex ones, but parsing also accepts the variants that models send. */
 import { z } from 'zod'
 import { CodedError, commandLine } from '../../../base/index.ts'
 
@@ -27,7 +27,7 @@ export const flag = z.preprocess(
   z.boolean(),
 )
 
-/** Also takes one text, and an object as `NAME=VALUE` for each of its entries. */
+/** A list of strings. Also accepts a single string, or an object whose entries become `NAME=VALUE`. */
 export const texts = z.preprocess((given) => {
   const value = unpacked(given)
   if (Array.isArray(value)) return value
@@ -42,7 +42,7 @@ export const shellLine = z.preprocess((given) => {
   return words.length === 1 ? words[0] : commandLine(words)
 }, z.string().trim().min(1))
 
-/** Models fill the arguments that they do not need with `null` or an empty text. @throws CodedError `input.invalid` */
+/** Ignores `null` and empty strings, which models send for arguments that they do not need. @throws CodedError `input.invalid` */
 export function argumentsOf<Shape extends z.ZodRawShape>(
   shape: Shape,
   given: Readonly<Record<string, unknown>>,
@@ -76,6 +76,6 @@ const objectSchema = z.object({
   required: z.array(z.string()).optional(),
 })
 
-/** Without unions, bounds, `$schema` and `additionalProperties`: for one of them, Gemini refuses all tools of a request. */
+/** Omits unions, bounds, `$schema` and `additionalProperties`, because any of them makes Gemini reject all tools of a request. */
 export const schemaOf = (shape: z.ZodRawShape): z.output<typeof objectSchema> =>
   objectSchema.parse(z.toJSONSchema(z.object(shape)))

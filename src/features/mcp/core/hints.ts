@@ -1,4 +1,4 @@
-/** Hints that let an agent go on. It has tools and their arguments, and no command line. */
+/** Hints for agents, which name tools and their arguments instead of CLI commands and flags. */
 
 const TOOLS: Readonly<Record<string, string>> = {
   nodes: 'machines',
@@ -28,14 +28,14 @@ export const withToolNames = (text: string): string =>
 interface Ended {
   readonly command: string
   readonly exitCode: number | undefined
-  /** The end of it. */
+  /** The tail of the output. */
   readonly output: string
   readonly hasFolder: boolean
   /** The project on the machine of the agent. */
   readonly root: string
 }
 
-/** Models expect bash in their project, with its environment. A line can fail in the middle and still end with 0. */
+/** Models wrongly expect bash, their project folder and its environment. A command line can fail midway and still exit with 0. */
 export function shellHints({ command, exitCode = 0, output, hasFolder, root }: Ended): string[] {
   const needsBash =
     /^sh: .*(\b(source|pushd|shopt)|\[\[): not found|^sh: .*(Syntax error: .* unexpected|Bad substitution|Illegal option)/m

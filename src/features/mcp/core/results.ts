@@ -1,7 +1,7 @@
-/** Cuts output, lists and texts to what a model can read. */
+/** Truncates output, lists and strings to a size that a model can read. */
 import { LIMITS } from '../../../base/index.ts'
 
-/** A character of UTF-8 has a first byte and up to this many further ones. */
+/** The maximum number of continuation bytes in a UTF-8 character. */
 const CONTINUATIONS_MAX = 3
 
 const isContinuation = (byte = 0): boolean => (byte & 0xc0) === 0x80
@@ -33,7 +33,7 @@ const lastStateOf = (line: string): string => line.slice(line.trimEnd().lastInde
 
 interface Page {
   readonly text: string
-  /** The positions of its first byte, and of the first byte of the next page. */
+  /** The byte offsets at which this page and the next one start. */
   readonly from: number
   readonly next: number
   /** Each run of bytes that are not text has become one U+FFFD. */
@@ -41,8 +41,8 @@ interface Page {
 }
 
 /**
- * Pages begin and end between two characters.
- * @param from the position of the bytes in the output.
+ * Decodes a page that starts and ends at character boundaries.
+ * @param from the offset of the bytes in the output.
  * @param isLast no output can follow these bytes.
  */
 export function pageOf(bytes: Uint8Array, from: number, isLast: boolean): Page {
@@ -59,7 +59,7 @@ export const cut = (text: string): string =>
     ? text
     : `${text.slice(0, LIMITS.agentTextCharsMax).toWellFormed()}…`
 
-/** The first entries, and in place of the others a text that counts them. */
+/** Keeps the entries that fit the size limit, and replaces the rest with a message that gives their number. */
 export function fitting<Entry>(all: readonly Entry[]): readonly (Entry | string)[] {
   let chars = 0
   const end = all.findIndex((entry) => {

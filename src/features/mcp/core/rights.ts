@@ -2,7 +2,7 @@
 import { CodedError, type Demand, resourcesSchema } from '../../../base/index.ts'
 
 export interface AgentRights {
-  /** The folder from which it may upload, without symbolic links. */
+  /** The folder from which the agent may upload, with symlinks resolved. */
   readonly root: string
   readonly readOnly: boolean
   /** The machines that may run its commands; `undefined`: all. */
@@ -10,7 +10,7 @@ export interface AgentRights {
   readonly maxGpus: number | undefined
 }
 
-/** The session marks a task as that of an agent, because the node stores it with the task. */
+/** Marks the tasks of agents. The session name is used for this because the node stores it with the task. */
 const SESSION_PREFIX = 'agent:'
 
 export const sessionOf = (agent: string): string => `${SESSION_PREFIX}${agent}`

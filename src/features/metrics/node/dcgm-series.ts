@@ -69,7 +69,7 @@ const SERIES: Readonly<Record<string, Series>> = {
   }),
 }
 
-/** Memory of a whole device, or of each part of a divided one. The total is the sum of the three. */
+/** Memory of a whole device, or of each MIG instance. The three series add up to the total. */
 const MEMORY: Readonly<
   Record<string, Pick<Family, 'help'> & { readonly of: (memory: Memory) => number | undefined }>
 > = {
@@ -129,7 +129,7 @@ function memorySamples(
   const parts = known(mig)
   if (parts === undefined || !parts.isEnabled) return [{ labels, value: of(memory) }]
   return parts.instances.map((part) => {
-    // The name of a part ends in its size, such as `MIG 1g.5gb`.
+    // The name of a MIG instance ends in its profile, such as `MIG 1g.5gb`.
     const profile = known(part.name)?.split('MIG ').at(-1)
     const id = known(part.number)
     const own = { GPU_I_PROFILE: profile, GPU_I_ID: id === undefined ? known(part.uuid) : String(id) }
@@ -137,7 +137,7 @@ function memorySamples(
   })
 }
 
-/** A device without memory of its own has no such metrics, because those of the machine belong to node_exporter. */
+/** Returns `undefined` for a device that uses system memory, which is left to node_exporter. */
 function mib(
   memory: Memory,
   bytesOf: (memory: Extract<Memory, { value: unknown }>['value']) => number | undefined,

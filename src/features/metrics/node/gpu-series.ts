@@ -15,7 +15,7 @@ const STATES = [
 
 const labelsOf = ({ uuid, facts }: OfferedGpu): Labels => ({ UUID: uuid, gpu: String(facts.index) })
 
-/** @param tasksOn the tasks that have a GPU, by its uuid. */
+/** @param tasksOn returns the tasks that use the GPU with this uuid. */
 export function gpuFamilies(
   gpus: readonly OfferedGpu[],
   tasksOn: (uuid: string) => readonly string[],

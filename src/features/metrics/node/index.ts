@@ -28,7 +28,7 @@ export function create(host: Host): Parts {
     isTooOld: (peer) => features.lacks(peer, 'metrics'),
     stats: () => ({ ...statsOf(node, network), changes: audit.counts }),
   })
-  // Tokens that may be used only once are the same as those of legacy clients.
+  // Single-use tokens are tracked in the same table as those of legacy clients.
   const mesh: MetricsParts['mesh'] = {
     useOnce: (...all) => present(host.use(legacyFeature), 'the feature legacy').mesh.useOnce(...all),
   }

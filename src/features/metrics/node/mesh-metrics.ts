@@ -1,6 +1,6 @@
 /**
- * Serves `/metrics`. Each scrape computes the metrics from what the node knows at that moment. The metrics of another
- * node come from that node, so a machine that is away has none, and Prometheus sees that it is away.
+ * Serves `/metrics`. Each scrape computes the metrics from the node's current state. Another node's metrics are fetched from that node,
+ * so Prometheus sees an unreachable machine as down.
  */
 
 import { hostname } from 'node:os'
@@ -33,7 +33,7 @@ interface MeshMetricsInit {
   readonly rights: Pick<Rights, 'refusalHere' | 'role'>
   readonly members: () => readonly MemberView[]
   readonly adminState: (peer: PeerId) => AdminState
-  /** Whether the node has a version that cannot answer. */
+  /** Whether the peer's version is too old to serve metrics. */
   readonly isTooOld: (peer: PeerId) => boolean
   readonly stats: () => MeshStats
   readonly featureFamilies: () => readonly Family[]
@@ -67,7 +67,7 @@ export class MeshMetrics implements MetricsHandler {
     return (await rpc.request(member.peer, READ_METRICS, {}, LIMITS.metricsReadMsMax)).text
   }
 
-  /** Machines that belong to the mesh, those that are away included. A machine that may not ask others names itself. */
+  /** The machines to scrape, including unreachable ones. A machine that may not query the others returns only itself. */
   targets(): readonly string[] {
     const { self, rights, members, adminState } = this.init
     if (rights.refusalHere(READ_METRICS.roles) !== undefined) return [self.nodeId]
@@ -101,7 +101,7 @@ export class MeshMetrics implements MetricsHandler {
   }
 }
 
-/** The metrics of a node that cannot answer, from its record. @throws CodedError `net.peer_unreachable` */
+/** Builds minimal metrics from the record of a node that is too old to serve them. @throws CodedError `net.peer_unreachable` */
 function metricsOfOldNode({ nodeId, status, record }: MemberView): string {
   if (status !== 'alive' && status !== 'suspect')
     throw new CodedError('net.peer_unreachable', { peer: nodeId })

@@ -135,7 +135,7 @@ function taskFamilies({ tasks, counts, refusedResults }: MeshStats): readonly Fa
   ]
 }
 
-/** Each state has a series, so that a chart has no gap while there are no tasks. Reasons come and go. */
+/** Every state always has a series, so that charts have no gaps. A series with a reason exists only while a task has that reason. */
 function taskSamples(tasks: MeshStats['tasks']): readonly Sample[] {
   const kinds = new Map(TASK_STATES.map((state) => [`${state} `, 0]))
   for (const { state, reason = '' } of tasks) {

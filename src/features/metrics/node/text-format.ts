@@ -1,7 +1,6 @@
 /**
- * Writes metrics in the text format of Prometheus, version 0.0.4
- * (https://prometheus.io/docs/instrumenting/exposition_formats). A sample without a value leaves no line, because a
- * line must have a number, and every number would be wrong.
+ * Writes metrics in the text format of Prometheus, version 0.0.4 (https://prometheus.io/docs/instrumenting/exposition_formats). A sample
+ * without a value is omitted, because any placeholder number would be wrong.
  */
 import { type Family, Histogram, type Labels } from '../../../node/index.ts'
 

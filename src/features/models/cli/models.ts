@@ -57,7 +57,7 @@ async function change(cli: Cli, name: 'enabled' | 'share', on: boolean): Promise
   )
 }
 
-/** Without a model proxy, `populi explain` reports a word as a wrong id. */
+/** Returns false if there is no model proxy. `populi explain` then reports the argument as an invalid task id. */
 export async function explainModel(cli: Cli, model: string): Promise<boolean> {
   const view = await cli
     .clientOf(MODELS_CALLS)

@@ -37,7 +37,7 @@ export class ModelProxy {
   private rules: CallerRules = { origins: [], token: undefined }
   private readonly budget = new RequestBudget()
 
-  /** @param mayBeGuest a caller for which it is true needs the token, also on loopback. */
+  /** @param mayBeGuest returns true for a caller that needs the token even on loopback. */
   constructor(
     service: ModelService,
     mayBeGuest?: (socket: Socket) => Promise<boolean>,
@@ -60,7 +60,7 @@ export class ModelProxy {
     })
   }
 
-  /** Open requests go on. Calls must not overlap. */
+  /** Applies new addresses and rules without interrupting open requests. Calls must not overlap. */
   follow(addresses: readonly string[], rules: CallerRules): Promise<void> {
     this.rules = rules
     return this.listeners.follow(addresses, rules.token !== undefined)
@@ -89,7 +89,7 @@ export class ModelProxy {
   }
 
   private async pageAt(path: string): Promise<unknown> {
-    // Programs that look for ollama compare this text.
+    // Programs detect ollama by this exact text.
     if (path === '/') return 'Ollama is running'
     if (path === '/health' || path === '/v1/health') return { status: 'ok' }
     const model = oneModelAt(path)
@@ -163,8 +163,8 @@ const DECODERS: ReadonlyMap<string, () => Transform> = new Map<string, () => Tra
 ])
 
 /**
- * Reads a body that may be compressed. The rest of a refused body is read and dropped, so that the client gets the answer.
- * @param admit is told the size of each decoded piece, and throws to refuse.
+ * Reads a body that may be compressed. The rest of a rejected body is drained, so that the client gets the response.
+ * @param admit called with the size of each decoded chunk; throws to reject the body.
  */
 function readBody(request: IncomingMessage, admit: (bytes: number) => void): Promise<Buffer> {
   const encoding = request.headers['content-encoding']?.trim().toLowerCase() || 'identity'

@@ -1,4 +1,4 @@
-/** Finds a few fields in the body of a request, in slices of time, and parses only those that are small. */
+/** Locates a few fields in a request body without blocking the event loop, and parses only the small ones. */
 
 import { setImmediate } from 'node:timers/promises'
 import { CodedError, KiB, LIMITS, MiB } from '../../../base/index.ts'
@@ -49,7 +49,7 @@ export async function fieldsOf(body: Buffer, names: readonly string[]): Promise<
   return fields
 }
 
-/** Parses a body whose values are few enough for that to be quick. @throws CodedError `input.invalid`, `limit.exceeded` */
+/** Parses a body, but rejects one with too many values to parse quickly. @throws CodedError `input.invalid`, `limit.exceeded` */
 export async function parsedBody(body: Buffer): Promise<unknown> {
   const max = LIMITS.modelTranslatedValuesMax
   let values = 0
@@ -82,7 +82,7 @@ const notJson = (body: Buffer): CodedError =>
     accepts: 'JSON in UTF-8, such as {"model": "qwen3", "messages": []}',
   })
 
-/** `undefined` for a value that is large or no JSON. */
+/** Returns `undefined` if the value is too large or is not valid JSON. */
 export function valueAt(body: Buffer, [start, end]: Span): unknown {
   try {
     return end - start > PARSED_BYTES_MAX ? undefined : JSON.parse(body.toString('utf8', start, end))

@@ -18,7 +18,7 @@ const FIRST_PATHS = [
   '/api/show',
 ] as const
 
-/** The own routes of llama-server. Their clients often name no model, because that server usually has only one. */
+/** llama-server's native routes. Their clients often omit the model, because that server usually has only one. */
 const LLAMA_PATHS = [
   '/completion',
   '/completions',
@@ -51,7 +51,7 @@ const LATER_PATHS = [
   '/extras/detokenize',
 ] as const
 
-/** Routes for audio and images whose clients often name no model: of whisper.cpp, stable-diffusion.cpp and speech servers. */
+/** Audio and image routes of whisper.cpp, stable-diffusion.cpp and speech servers. Their clients often omit the model. */
 const OWN_MEDIA_PATHS = [
   '/inference',
   '/sdapi/v1/txt2img',
@@ -74,7 +74,7 @@ const MEDIA_PATHS = [
 /** No other path reaches a server, so that no machine can download, change or delete the models of another. */
 const ROUTES = [...FIRST_PATHS, ...LATER_PATHS, ...MEDIA_PATHS, '/v1/moderations'] as const
 
-/** Asks a node to stop a server that it has started. This is no route of the proxy, and reaches no server. */
+/** Asks a node to stop a server that it has started. Used only between nodes: the proxy does not serve it, and no server receives it. */
 export const STOP = '/stop'
 
 export const CALL_PATHS = [...ROUTES, STOP] as const
@@ -82,10 +82,10 @@ export type CallPath = (typeof CALL_PATHS)[number]
 
 const isIn = (paths: readonly CallPath[], path: string): boolean => paths.some((one) => one === path)
 
-/** A POST to such a path changes the settings or the voices of a server, so it always reaches a server as a GET. */
+/** These paths are always forwarded as GET, because a POST would change the server's settings or voices. */
 export const isGet = (path: string): boolean => isIn(['/props', '/v1/audio/voices', '/sdapi/v1/loras'], path)
 
-/** The route for a request. Clients whose base URL lacks `/v1` work with llama-server, and so they do here. */
+/** Finds the route for a request. Like llama-server, it accepts clients whose base URL lacks `/v1`. */
 export function callPathOf(method: string, path: string): CallPath | undefined {
   const full = /^\/(chat\/completions$|responses$|audio\/|images\/)/.test(path) ? `/v1${path}` : path
   return method === (isGet(full) ? 'GET' : 'POST') ? ROUTES.find((one) => one === full) : undefined
@@ -104,23 +104,20 @@ export const mayOmitModel = (path: CallPath): boolean =>
 
 export const isOllamaPath = (path: string): boolean => path.startsWith('/api/')
 
-/** Vectors of different models cannot be compared, and nothing in an answer shows that. */
+/** Embeddings need special care: vectors from different models cannot be compared, and a response does not reveal a mix-up. */
 export const makesVectors = (path: CallPath): boolean => /\/(embed|embeddings?|pooling)$/.test(path)
 
 /** `/api/show` only reads a file. */
 export const runsModel = (path: CallPath): boolean => path !== '/api/show' && path !== STOP
 
-/**
- * Equal for names that mean the same model. As in ollama, case does not count, and `:latest` and the default registry are
- * implied.
- */
+/** Normalizes a model name. As in ollama, case is ignored, and `:latest` and the default registry are implied. */
 export const modelKey = (name: string): string =>
   name
     .toLowerCase()
     .replace(/^((https?:\/\/)?registry\.ollama\.ai\/(?=.*\/))?(library\/)?/, '')
     .replace(/:latest$/, '')
 
-/** A form with another name for its model is a list of pieces, because a copy of a long recording would block the node. */
+/** A form whose model name was replaced stays a list of buffers, because copying a long recording would block the event loop. */
 export type Body = Buffer | readonly Buffer[]
 
 export const piecesOf = (body: Body): readonly Buffer[] => (Buffer.isBuffer(body) ? [body] : body)
@@ -144,7 +141,7 @@ export interface AnswerSink {
 
 export const DISCARD: AnswerSink = { head: () => undefined, data: () => undefined }
 
-/** Ends a request early. Unlike an `AbortSignal` it has one listener: the step that the request is in. */
+/** Cancels a request. Unlike an `AbortSignal`, it has a single listener: the request's current step. */
 export class Cancel {
   reason: CodedError | undefined
   private endStep: ((reason: CodedError) => void) | undefined
@@ -154,13 +151,13 @@ export class Cancel {
     this.endStep?.(this.reason)
   }
 
-  /** Begins the next step. `end` may still be called when that step is over. @throws CodedError the reason, if there is one already. */
+  /** Sets the cancel handler for the next step. `end` may still be called after that step. @throws CodedError the reason, if already cancelled. */
   during(end: (reason: CodedError) => void): void {
     if (this.reason !== undefined) throw this.reason
     this.endStep = end
   }
 
-  /** Waits for `work` as one step, but does not end it. */
+  /** Waits for `work` or for cancellation. Cancellation does not stop `work`. */
   race<Value>(work: Promise<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
       work.then(resolve, reject)
@@ -185,7 +182,7 @@ export function drained(stream: Writable): Promise<void> {
   return promise
 }
 
-/** Counts open requests, and their bodies, which stay in memory for the next server. */
+/** Limits open requests and their bodies, which stay in memory so that they can be retried on another server. */
 export class RequestBudget {
   private requests = 0
   private bytes = 0
@@ -204,7 +201,7 @@ export class RequestBudget {
   }
 }
 
-/** Collects a body. One of known length is written into place as it comes, so that a long recording is in memory only once. */
+/** Collects a body. If its length is known, chunks are copied into one buffer, so that a long recording is in memory only once. */
 export class BodyParts {
   private readonly expectedBytes: number
   private chunks: Buffer[] = []

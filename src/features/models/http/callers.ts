@@ -32,7 +32,7 @@ export function checkCaller(
   if (isOnLoopback && isLocalHost(host) && (token === undefined || !isForwarded(headers))) return
   if (token === undefined) throw new CodedError('models.foreign_host', { host: shownText(host) })
   const given = authorization?.replace(/^bearer +/i, '') ?? String(headers['x-api-key'] ?? '')
-  // A browser asks for permission before it sends a token.
+  // A browser's CORS preflight request carries no token.
   if (method !== 'OPTIONS' && !timingSafeEqual(digest(given), digest(token)))
     throw new CodedError('models.wrong_token')
 }

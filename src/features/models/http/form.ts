@@ -15,7 +15,7 @@ const HEADERS_BYTES_MAX = 8 * KiB
 /** .NET writes the name without quotes. */
 const NAMES_MODEL = /\r\ncontent-disposition: *form-data *; *name=("model"|model) *(;|\r\n)/i
 
-/** `undefined` for a body that is no form. @throws CodedError `input.invalid` */
+/** Returns `undefined` if the body is not a multipart form. @throws CodedError `input.invalid` */
 export function boundaryOf(contentType = ''): string | undefined {
   if (!/^multipart\/form-data\b/i.test(contentType)) return undefined
   const [, quoted, plain] = /; *boundary=(?:"([^"]*)"|([^; ]*))/i.exec(contentType) ?? []
@@ -28,11 +28,11 @@ export function boundaryOf(contentType = ''): string | undefined {
   })
 }
 
-/** Some servers take quotes for a part of the boundary, so they are written only where the header needs them. */
+/** Quotes the boundary only when necessary, because some servers treat the quotes as part of it. */
 export const formType = (boundary: string): string =>
   `multipart/form-data; boundary=${/^[\w'+.-]+$/.test(boundary) ? boundary : `"${boundary}"`}`
 
-/** Where the form has the value of `model`. @throws CodedError `input.invalid`, `limit.exceeded` */
+/** Finds the byte range of the form's `model` value. @throws CodedError `input.invalid`, `limit.exceeded` */
 export async function modelSpanIn(body: Buffer, boundary: string): Promise<Span | undefined> {
   const delimiter = Buffer.from(`\r\n--${boundary}`)
   // The first delimiter needs no line break before it.
@@ -54,7 +54,7 @@ export async function modelSpanIn(body: Buffer, boundary: string): Promise<Span 
   return span
 }
 
-/** The position after the next `mark`. The node's heartbeats go on between slices. */
+/** Returns the offset after the next `mark`. Yields between slices, so that the node keeps sending heartbeats. */
 async function endOf(mark: Buffer, body: Buffer, from: number): Promise<number> {
   for (let at = from; at < body.length; at += SLICE_BYTES) {
     const found = body.subarray(at, at + SLICE_BYTES + mark.length).indexOf(mark)

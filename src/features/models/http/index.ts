@@ -1,6 +1,6 @@
 /**
- * HTTP with model servers, and with the programs that ask them, in OpenAI's and ollama's dialects. It does not
- * decide which server answers. A node loads this folder only when models are switched on.
+ * The HTTP layer for model servers and their clients, in OpenAI's and ollama's dialects. It does not decide which server answers. A node
+ * loads this folder only when models are switched on.
  */
 export { ModelProxy, type ModelService } from './address.ts'
 export { parsedBody, valueAt } from './body-fields.ts'

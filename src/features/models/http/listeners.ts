@@ -8,7 +8,7 @@ import { refuseToShadow } from '../../../os/index.ts'
 
 type Handler = (request: IncomingMessage, response: ServerResponse, isOnLoopback: boolean) => void
 
-/** Longer than clients keep an unused connection, so that none is closed under a new request. */
+/** Longer than the idle timeout of clients, so that the server never closes a connection just as a client reuses it. */
 const KEEP_ALIVE_MS = 120_000
 
 const LISTEN_PROBLEMS: Readonly<Record<string, string>> = {
@@ -19,12 +19,12 @@ const LISTEN_PROBLEMS: Readonly<Record<string, string>> = {
 
 interface Opened {
   readonly port: number
-  /** None if a wildcard address with the same port takes its connections. */
+  /** Empty if a wildcard listener on the same port already covers this address. */
   readonly servers: readonly Server[]
 }
 
 export class Listeners {
-  /** Why addresses are not open. */
+  /** One error for each address that could not be opened. */
   failures: readonly CodedError[] = []
   private readonly handler: Handler
   private addresses: readonly string[] = []
@@ -51,7 +51,7 @@ export class Listeners {
     const changed = [...wanted, ...this.opened.keys()].filter(
       (one) => wanted.includes(one) !== this.addresses.includes(one),
     )
-    // A wildcard cannot be bound beside another address with its port.
+    // Reopen all listeners on a changed port, because a wildcard and a specific address cannot both bind it.
     const ports = changed.map(portOf).filter((port) => port !== 0)
     for (const address of this.opened.keys())
       if (!wanted.includes(address) || ports.includes(portOf(address))) this.release(address)
@@ -90,7 +90,7 @@ export class Listeners {
     )
     const first = isCovered ? undefined : await this.bind(host, portOf(address))
     const port = (first?.address() as AddressInfo | undefined)?.port ?? portOf(address)
-    // Some programs take `localhost` for ::1 alone, which not every machine has.
+    // Some programs resolve `localhost` only to ::1. Not every machine has that address, so a failure is ignored.
     const second = host === '127.0.0.1' ? await this.bind('::1', port).catch(() => undefined) : undefined
     this.opened.set(address, { port, servers: [first, second].filter((server) => server !== undefined) })
   }
@@ -99,7 +99,7 @@ export class Listeners {
     const server = process
       .getBuiltinModule('node:http')
       .createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => {
-        // A connection to an address that was given up ends after its last answer.
+        // If this listener has been closed, close the connection after the response.
         if (!server.listening) response.shouldKeepAlive = false
         this.handler(request, response, isLoopback(host) || this.isListedLoopback(request.socket))
       })
@@ -124,7 +124,7 @@ export class Listeners {
 
 const portOf = (address: string): number => Number(hostAndPort(address).port)
 
-/** 2 for an address that takes all connections to its port, 1 for one that takes those of IPv4. */
+/** 2 for the wildcard `::`, which accepts all connections, 1 for the IPv4 wildcard, and 0 for a specific address. */
 const widthOf = (address: string): number => ['0.0.0.0', '::'].indexOf(hostAndPort(address).host) + 1
 
 const refusal = (address: string, why: string): CodedError =>

@@ -17,14 +17,14 @@ type List = (models: readonly ListedModel[]) => unknown
 
 const ONE_MODEL = '/v1/models/'
 
-/** The version whose dialect is translated. Some clients refuse to work with an old one. */
+/** The ollama version whose API the proxy translates. Some clients refuse to work with an old version. */
 const TRANSLATED_VERSION = '0.24.0'
 
 const LISTS: Readonly<Record<string, List>> = {
   '/v1/models': (models) => ({ object: 'list', data: distinct(models).map(openAiEntry) }),
   '/api/tags': (models) => ({ models: distinct(ollamaFirst(models)).map(tagsEntry) }),
   '/api/ps': (models) => ({ models: distinct(ollamaFirst(models).filter(isRunning)).map(runningEntry) }),
-  // Clients decide by the version what they may ask, so the oldest server counts.
+  // Reports the oldest server's version, because clients choose which features to use from it.
   '/api/version': (models) => ({
     version:
       models
@@ -62,7 +62,7 @@ const isFromOllama = ({ ollamaVersion }: ListedModel): boolean => ollamaVersion 
 const isRunning = (model: ListedModel): boolean =>
   isFromOllama(model) ? model.running !== undefined : model.state === 'loaded'
 
-/** The entry of an ollama tells more. */
+/** Prefers ollama's entry for a model, because it has more details. */
 function ollamaFirst(models: readonly ListedModel[]): readonly ListedModel[] {
   const ofOllama = new Set(models.filter(isFromOllama).map(({ name }) => modelKey(name)))
   return models.filter((model) => isFromOllama(model) || !ofOllama.has(modelKey(model.name)))
@@ -90,7 +90,7 @@ function runningEntry(model: ListedModel): object {
   return {
     ...tagsEntry(model),
     context_length: factsOf(entry, undefined).contextTokens,
-    // The server tells neither. `ollama ps` shows these values as "Unknown" and "Forever".
+    // The server reports neither VRAM use nor expiry. `ollama ps` shows these placeholders as "Unknown" and "Forever".
     size_vram: fitsGpu === true ? Math.round(sizeBytes) + 1 : 0,
     expires_at: '2200-01-01T00:00:00.000Z',
   }

@@ -43,7 +43,7 @@ export class ModelServer {
   readonly address: string
   /** Sent as a bearer token. */
   key: string | undefined
-  /** Only a server that answers whatever else it is doing can be asked whether it is alive. */
+  /** Enable only for a server that answers health checks even while it is busy. */
   checksHealth = false
   private readonly target: { readonly host: string; readonly port: string | undefined; readonly agent: Agent }
   private checking: Promise<boolean> | undefined
@@ -63,7 +63,7 @@ export class ModelServer {
   }
 
   /**
-   * Resolves when the whole answer is in `sink`. Silence alone is no failure, because a model can take minutes to load.
+   * Resolves when the whole answer is in `sink`. There is no idle timeout, because a model can take minutes to load.
    * @throws CodedError `models.server_failed`, or the reason of `cancel`.
    */
   async ask(call: ModelCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
@@ -164,7 +164,7 @@ export class ModelServer {
       if (this.isClosed) throw this.failure('the node has stopped using it')
       const headers = ['host', this.address, 'via', VIA]
       if (this.key !== undefined) headers.push('authorization', `Bearer ${this.key}`)
-      // An idle connection would look like a request to another node of this machine (`found-server.ts`).
+      // Another node on this machine would mistake an idle connection for a running request (`found-server.ts`).
       if (body === undefined) headers.push('connection', 'close')
       else headers.push('content-type', type, 'content-length', String(lengthOf(body)))
       let isAnswered = false
@@ -211,7 +211,7 @@ function passOn(response: IncomingMessage, sink: AnswerSink, cancel: Cancel): vo
   })
 }
 
-/** The last event or line of each dialect. Quotes in the text of a model are escaped, so none of this matches there. */
+/** Matches the last event or line in each dialect. It cannot match generated text, in which quotes are escaped. */
 const LAST_PART =
   /\ndata: ?\[DONE\]|\nevent: ?(message_stop|error)\b|"(done|stop)": ?true|"finish_reason": ?"|"type": ?"(message_stop|response\.(completed|incomplete|failed))"|\{"error": ?["{]/
 const OVERLAP_CHARS = 64

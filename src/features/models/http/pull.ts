@@ -17,7 +17,7 @@ interface PullRequest {
 
 export type Pull = (request: PullRequest) => Promise<void>
 
-/** `ollama run` tries to download a model that it did not find, and shows only the error of that. */
+/** `ollama run` tries to pull a model that it did not find, and shows only the pull's error. */
 export const refusePull: Pull = async ({ question: { model = '' }, find }) => {
   await find(model)
   throw new CodedError('models.pull_where', { model })

@@ -1,4 +1,4 @@
-/** Reads from a request what the choice of a server needs. The body goes on as it came. */
+/** Extracts from a request the fields needed to choose a server. The body is forwarded unchanged. */
 import { crc32 } from 'node:zlib'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { shownText } from '../../../base/values/index.ts'
@@ -10,15 +10,15 @@ export interface Question extends ModelCall {
   readonly body: Buffer
   /** As the client wrote it. `undefined` at routes whose clients know only one model. */
   readonly model: string | undefined
-  /** Where the body has the value of `model`. */
+  /** The byte range of the `model` value in the body. */
   readonly modelSpan: Span | undefined
   /** Whether the client expects server-sent events. */
   readonly wantsEvents: boolean
-  /** The same for all turns of one conversation. */
+  /** A hash that is the same for all requests of one conversation. */
   readonly conversation: number | undefined
-  /** The id of an earlier answer, which only its own server knows. */
+  /** The id of an earlier response, which is known only to the server that produced it. */
   readonly continues: string | undefined
-  /** Whether this is how `ollama stop` unloads a model. */
+  /** Whether this is an unload request, as sent by `ollama stop`. */
   readonly unloads: boolean
 }
 
@@ -33,7 +33,7 @@ const FIELDS = [
   'previous_response_id',
 ]
 const BYTE_ORDER_MARK = Buffer.from('\ufeff')
-/** This much of the first question tells conversations apart. */
+/** This many characters of the first user message identify a conversation. */
 const OPENING_CHARS = 512
 
 /** @throws CodedError `input.invalid`, which never contains the prompt, or `limit.exceeded`. */
@@ -61,7 +61,7 @@ export async function readQuestion(path: CallPath, sent: Buffer, boundary?: stri
     body,
     model,
     modelSpan: fields.get('model')?.span,
-    // With `stream`, a speech server sends audio, which a comment for a waiting client would damage.
+    // A speech server streams audio, which keep-alive comments would corrupt.
     wantsEvents: read('stream') === true && !isOllamaPath(path) && !isForMedia(path),
     conversation: conversationOf(body, fields.get(path === '/v1/responses' ? 'input' : 'messages')),
     continues: typeof continues === 'string' ? continues : undefined,
@@ -107,7 +107,7 @@ function conversationOf(body: Buffer, turns: Field | undefined): number | undefi
   if (turns.items.length === 0) return hashOf(valueAt(body, turns.span))
   for (const [start, end] of turns.items) {
     const turn = valueAt(body, [start, end]) as { role?: unknown; content?: unknown } | null | undefined
-    // A turn with a photo is too large to parse. Its bytes tell conversations apart just as well.
+    // A message with a photo is too large to parse, but its raw bytes identify the conversation just as well.
     if (turn === undefined) return crc32(body.subarray(start, Math.min(end, start + 64 * OPENING_CHARS)))
     if (turn?.role !== 'user') continue
     return hashOf(Array.isArray(turn.content) ? turn.content.find((part) => part?.text)?.text : turn.content)
@@ -118,7 +118,7 @@ function conversationOf(body: Buffer, turns: Field | undefined): number | undefi
 const hashOf = (text: unknown): number | undefined =>
   typeof text === 'string' ? crc32(text.slice(0, OPENING_CHARS), text.length) : undefined
 
-/** The body for a server that calls the model `name`. All other bytes stay, because a seed can have 64 bits. */
+/** Replaces the model name in the body. All other bytes are kept, because parsing the JSON could round a 64-bit seed. */
 export function bodyFor({ body, boundary, model, modelSpan }: Question, name: string): Body {
   if (model === name) return body
   if (boundary !== undefined) return formWithModel(body, boundary, modelSpan, name)

@@ -1,6 +1,6 @@
 /**
- * The answer to one client. It passes on only complete parts: an event, a line, a whole JSON document, or any piece of
- * audio. Until the first part has left, another server can take over. After that, an error can follow in a form that the client reads.
+ * The response to one client. It forwards only complete parts: an event, a line, a whole JSON document, or any piece of audio. Until the
+ * first part is sent, another server can take over. After that, an error is appended in a format that the client can parse.
  */
 import type { ServerResponse } from 'node:http'
 import { type CodedError, LIMITS } from '../../../base/index.ts'
@@ -19,11 +19,11 @@ interface Answer {
 }
 
 export class Reply {
-  /** Whether a part of a server's answer has left. */
+  /** Whether any part of a server's answer has been sent to the client. */
   hasBegun = false
   private readonly response: ServerResponse
   private readonly path: string
-  /** The content type that the client was told. */
+  /** The content type that was sent to the client. */
   private sentType: string | undefined
   private current: Answer | undefined
   /** The last error that a server answered. The client gets it if no other server does better. */
@@ -34,7 +34,7 @@ export class Reply {
     this.path = path
   }
 
-  /** Takes the answer of a server on `node`, in place of any earlier one. */
+  /** Returns a sink for the answer of a server on `node`, which replaces any earlier answer. */
   from(node: string): AnswerSink {
     const answer: Answer = { node, status: 0, contentType: '', held: [], heldBytes: 0 }
     this.current = answer
@@ -52,7 +52,7 @@ export class Reply {
     return this.current?.status
   }
 
-  /** The server's answer is complete. @returns false if it is an error that another server may not have. */
+  /** Call when the server's answer is complete. @returns false for an error that is worth retrying on another server. */
   finish(): boolean {
     const answer = this.current
     if (answer === undefined || answer.status >= 500 || [401, 404, 405, 429].includes(answer.status)) {
@@ -114,7 +114,7 @@ export class Reply {
   private end({ node, status, contentType, held }: Answer): void {
     const rest = Buffer.concat(held)
     if (status >= 300 && this.sentType !== undefined) {
-      // A comment has used up the status, but clients still read the code and the message from an event.
+      // A keep-alive comment has already sent status 200, so the error's code and message go into an event.
       const own = Object(valueAt(rest, [0, rest.length]))
       if (own.error) return this.endStream(rest.toString().replace(/[\r\n]/g, ''))
       return this.endWithError(
@@ -149,7 +149,7 @@ export class Reply {
 
 const [LF, CR] = [10, 13]
 
-/** How many bytes of `chunk` reach to the end of the last complete line or event. */
+/** The length of `chunk` up to the end of its last complete line or event. */
 function completeBytes({ contentType, held }: Answer, chunk: Buffer): number {
   if (contentType.startsWith(LINES)) return chunk.lastIndexOf(LF) + 1
   // A client plays speech while the rest is generated.

@@ -14,9 +14,9 @@ export interface ServerModel {
   /** The entry in ollama's list of loaded models. */
   readonly running?: Entry | undefined
   readonly ollamaVersion?: string | undefined
-  /** A further name of a model. It can be asked for, and stands in no list. */
+  /** An alternative name for a model, which can be requested but is not listed. */
   readonly isUnlisted?: boolean | undefined
-  /** The file of the weights, as the server names it. It stays on this machine. */
+  /** The path of the weights file, as the server reports it. It is never sent to other machines. */
   readonly path?: string | undefined
 }
 
@@ -25,7 +25,7 @@ export interface Inventory {
   readonly models: readonly ServerModel[]
   /** The requests that unload what is loaded. Absent for a server that cannot unload. */
   readonly unloads?: readonly { readonly path: string; readonly body: object }[] | undefined
-  /** The server lists its models, but refuses requests with the key that it gets. */
+  /** The server lists its models, but rejects requests because the API key is missing or wrong. */
   readonly needsKey?: boolean | undefined
 }
 
@@ -63,13 +63,13 @@ const studioList = z.object({
 
 type Listed = NonNullable<z.output<typeof openAiList>['data']>[number]
 
-/** Both `loading` and `unavailable` answer 503. The first does it as llama-server does until its model is in memory. */
+/** `loading` and `unavailable` both mean status 503. `loading` is llama-server's response until its model is in memory. */
 export type NoInventory = 'stranger' | 'loading' | 'unavailable' | 'needs_key' | 'busy'
 
 /**
  * @param known the kind at the last poll, which saves requests.
- * @param isBusy whether the server may be answering somebody. llama-cpp-python ends an answer when a request for its
- * list of models arrives, so only servers that are known to tolerate that are asked for it then.
+ * @param isBusy whether the server may be handling a request. Listing models makes llama-cpp-python abort its current answer, so a busy
+ * server is queried only if its kind is known to tolerate that.
  * @throws CodedError `models.server_failed`
  */
 export async function inventoryOf(
@@ -105,12 +105,12 @@ const modelOf = ({ id, status, meta, created, max_model_len }: Listed): ServerMo
   name: id,
   isLoaded: status === undefined || status.value === 'loaded' || status.value === 'loading',
   sizeBytes: meta?.size,
-  // The other fields stay here, because llama-server lists its command line.
+  // The other fields are dropped, because llama-server includes its command line in them.
   entry: short({ created, meta, max_model_len }),
 })
 
 async function llamaInventory(server: ModelServer, listed: readonly Listed[]): Promise<Inventory> {
-  // Its list of models needs no key.
+  // llama-server lists its models without a key, so `/props` is used to check the key.
   const props = await server.json('/props')
   const ownPath = z.object({ model_path: z.string() }).safeParse(props.json).data?.model_path
   const models = listed.flatMap((one) => {
@@ -121,7 +121,7 @@ async function llamaInventory(server: ModelServer, listed: readonly Listed[]): P
   const unloads = listed
     .filter((one) => modelOf(one).isLoaded)
     .map(({ id }) => ({ path: '/models/unload', body: { model: id } }))
-  // Only a llama-server that was started without a model tells a status, and can unload.
+  // Only a llama-server that was started without a model reports a status and can unload models.
   return {
     kind: 'llama-server',
     models,

@@ -32,7 +32,7 @@ export class TranslatedAnswer implements AnswerSink {
   private readonly begin = performance.now()
   private splitter: Splitter | undefined
   private status = 200
-  /** Bytes from the server since the client got something. They may all be in memory. */
+  /** Bytes received from the server since the last write to the client. They may all be in memory. */
   private untranslatedBytes = 0
   private failure: CodedError | undefined
 
@@ -65,7 +65,7 @@ export class TranslatedAnswer implements AnswerSink {
     return this.send(text)
   }
 
-  /** The server's answer is complete, or none was needed. @returns why the client's answer is not. */
+  /** Call when the server's answer is complete, or none was needed. @returns the error if the translation failed. */
   finish(): CodedError | undefined {
     const { answer } = this.init.translation
     void this.send(this.guarded(() => this.splitter?.end() ?? ''))
@@ -81,7 +81,7 @@ export class TranslatedAnswer implements AnswerSink {
     return toClient.data(Buffer.from(text))
   }
 
-  /** The first fault counts. A server's answer is input, so no exception may leave the handler of its socket. */
+  /** Records the first failure instead of throwing, because a malformed answer must not throw out of the socket's handler. */
   private guarded(work: () => string): string {
     try {
       return this.failure === undefined ? work() : ''
@@ -213,7 +213,7 @@ class Items implements Splitter {
   }
 
   private hold(bytes: Buffer): void {
-    // The copy lets go of the chunk, of which the rest has only a comma.
+    // Bytes outside items are copied, so that a single comma does not keep the whole chunk in memory.
     if (this.isInItem) this.item.read(bytes)
     else this.rest.read(Buffer.from(bytes))
   }

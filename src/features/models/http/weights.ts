@@ -1,6 +1,6 @@
 /**
- * Facts that tell models with the same name apart. Neither sizes nor ollama's digests do: fine-tuned models have equal
- * sizes, and the digest also covers parameters and the licence.
+ * Fingerprints that distinguish models with the same name. Size is not enough, because fine-tuned models have equal sizes, and ollama's
+ * digest also covers parameters and the licence.
  */
 import { createHash, hash } from 'node:crypto'
 import { constants, open } from 'node:fs/promises'
@@ -14,7 +14,7 @@ const ID_CHARS = 16
 
 const shown = z.object({ modelfile: z.string(), system: z.string().optional() })
 
-/** From the blobs of the weights and adapters, and the system prompt. `undefined` when ollama does not tell. */
+/** Hashes the blob ids of the weights and adapters, and the system prompt. Returns `undefined` if ollama reports no blobs. */
 export async function ollamaWeights(server: ModelServer, model: string): Promise<string | undefined> {
   const about = shown.safeParse((await server.json('/api/show', { model }).catch(() => undefined))?.json).data
   const blobs = about?.modelfile.match(/(?<=^(FROM|ADAPTER) .*sha256[-:])\w+/gm)
@@ -23,7 +23,7 @@ export async function ollamaWeights(server: ModelServer, model: string): Promise
     : undefined
 }
 
-/** From samples all over the file, because reading all of it takes minutes. `undefined` when it cannot be read. */
+/** Hashes samples from across the file, because reading all of it takes minutes. Returns `undefined` if it cannot be read. */
 export async function fileWeights(path: string): Promise<string | undefined> {
   const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(() => undefined)
   if (file === undefined) return undefined

@@ -53,7 +53,7 @@ export class CallStream {
         await this.send('data', piece.subarray(at, at + UPLOAD_SLICE_BYTES))
   }
 
-  /** Frames of the same moment travel in one packet. @returns as `AnswerSink.data` */
+  /** Frames sent in the same tick are batched into one write. @returns as `AnswerSink.data` */
   send(kind: FrameKind, content: Uint8Array = NOTHING): Promise<void> | undefined {
     if (this.unsent.length === 0)
       queueMicrotask(() => this.stream.write(Buffer.concat(this.unsent.splice(0))))

@@ -1,4 +1,4 @@
-/** Finds the servers of the mesh for the name of a model, and lets placement put them in order. */
+/** Finds the servers in the mesh that offer a model, and has the placement module rank them. */
 
 import { LIMITS, REASONS, type Reason } from '../../../base/index.ts'
 import { knownReason, policyOf } from '../../../node/index.ts'
@@ -48,7 +48,7 @@ export class Catalogue {
   private readonly open = new Map<string, number>()
   private readonly failedUntil = new Map<string, number>()
   private readonly conversations = new Map<number | undefined, string>()
-  /** The servers of answers to `/v1/responses`, by the ids of these. */
+  /** Maps each response id from `/v1/responses` to the server that produced it. */
   private readonly responses = new Map<string | undefined, string>()
 
   constructor(context: ModelsContext, own: OwnModels) {
@@ -92,13 +92,13 @@ export class Catalogue {
     return rankModels(author.length > 0 ? author : places, policyOf(this.context.config))
   }
 
-  /** The model for a request that names none: the only one that a llama-server or a started server offers. */
+  /** The candidates for a request that names no model: the distinct models of all servers except ollama and LM Studio. */
   soleModels(): readonly string[] {
     const all = this.rank({})
       .filter(mayAnswer)
       .map(({ candidate }) => candidate.offer)
       .filter(({ ollamaVersion, kind }) => ollamaVersion === undefined && kind !== 'LM Studio')
-    // Further names of one model have the same weights.
+    // Aliases of one model have the same weights.
     const byWeights = Map.groupBy(all, ({ weights, name }) => weights ?? modelKey(name))
     return [...new Set([...byWeights.values()].flatMap(([first]) => first?.name ?? []))]
   }
@@ -112,7 +112,7 @@ export class Catalogue {
     )
   }
 
-  /** A sentence for each name that means different models. */
+  /** One warning for each name that refers to different models on different servers. */
   variantWarnings(verdicts: readonly Verdict[]): readonly string[] {
     const places = verdicts.map(({ candidate }) => candidate)
     return [...Map.groupBy(places, ({ offer }) => modelKey(offer.name))].flatMap(([name, holders]) => {
@@ -123,7 +123,7 @@ export class Catalogue {
     })
   }
 
-  /** The server has given an answer that a later request can continue. */
+  /** Remembers which server produced a response, so that a later request can continue it there. */
   answered({ key }: Place, responseId: string): void {
     remember(this.responses, responseId, key)
   }
@@ -202,20 +202,20 @@ export class Catalogue {
 const isServerObjection = ({ objection }: Offer): boolean =>
   objection?.reason.startsWith('model_server_') === true
 
-/** The size of a started server is the memory that its settings ask for. */
+/** Ignores the size of a server that the node starts, which is its configured memory and not the size of the model. */
 const factsOf = ({ offer }: Place): VariantFacts => ({
   weights: offer.weights,
   sizeBytes: offer.entry === undefined && offer.kind !== 'LM Studio' ? undefined : offer.sizeBytes,
 })
 
-/** Calls `judge` for each server, with how its model compares to the one that its name usually means. */
+/** Compares each server's model with the reference model of the same name, and passes the result to `judge`. */
 function compared(
   places: readonly Place[],
   judge: (place: Place, sameness: ReturnType<typeof samenessOf>) => Place,
 ): readonly Place[] {
   if (places.length < 2) return places
   return [...Map.groupBy(places, ({ offer }) => modelKey(offer.name)).values()].flatMap((holders) => {
-    // A rented machine answers only by name, so it cannot stand for the others.
+    // A rented machine is used only when named, so it cannot otherwise be the reference.
     const reference = referenceOf(holders.filter(({ node, isNamed }) => isNamed || node.surface !== 'cloud'))
     return holders.map((place) =>
       reference === undefined || place === reference
@@ -236,7 +236,7 @@ const forVectors = (places: readonly Place[]): readonly Place[] =>
     objection: sameness === 'different' ? 'model_differs' : place.objection,
   }))
 
-/** The later models of an alias make no vectors if they are known to differ from the first. */
+/** Excludes an alias's later models from embeddings if they are known to differ from its first model. */
 function likeTheFirst(places: readonly Place[]): readonly Place[] {
   const first = places.find(({ isOtherVariant }) => !isOtherVariant)
   return places.map((place) =>
@@ -246,7 +246,7 @@ function likeTheFirst(places: readonly Place[]): readonly Place[] {
   )
 }
 
-/** The vectors that a program has stored through ollama's dialect must still match when another server gets the name. */
+/** Uses only ollama servers if there are any, so that stored vectors still match when another server offers the same model name. */
 function ollamasIfAny(places: readonly Place[]): readonly Place[] {
   const ollamas = places.filter(({ offer }) => offer.ollamaVersion !== undefined)
   return ollamas.length > 0 ? ollamas : places
@@ -270,7 +270,7 @@ function remember<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): voi
   if (map.size > LIMITS.modelMemoriesMax) map.delete(oldest)
 }
 
-/** The sentences of these reasons speak of tasks. */
+/** Wording for model requests, because the default sentences for these reasons refer to tasks. */
 const REQUEST_SENTENCES: Partial<Record<Reason, string>> = {
   worker_not_connected: 'the node cannot be reached',
   worker_suspect: 'the node did not answer a moment ago',
@@ -279,7 +279,7 @@ const REQUEST_SENTENCES: Partial<Record<Reason, string>> = {
   work_type_by_name_only: 'the node is rented, so it answers only for MODEL@NODE',
 }
 
-/** Why a server cannot be asked, for people. */
+/** A human-readable reason why a server cannot be used. */
 export function whyNot({ candidate: { offer, node }, objections }: Verdict): string | undefined {
   if (objections.join() === 'worker_not_woken') return node.sleep?.notice
   const sentenceOf = (reason: Reason): string | undefined =>

@@ -1,11 +1,11 @@
-/** A node that has just started knows no models of other machines yet, and clients do not repeat a request after 404. */
+/** Waits for other machines after startup: the node does not know their models yet, and clients do not retry after a 404. */
 
 import { SETTLING_MS, sleep } from '../../../node/index.ts'
 import type { ModelsContext } from './context.ts'
 
 const CHECK_EVERY_MS = 50
 
-/** Resolves when every known machine has been heard, or has had its time. */
+/** Resolves when every expected machine has connected, or `SETTLING_MS` has passed. */
 export async function firstContacts(
   { scheduler, nodes }: Pick<ModelsContext, 'scheduler' | 'nodes'>,
   startedAt: number,

@@ -37,21 +37,21 @@ const PROBLEMS: Readonly<Record<Exclude<NoInventory, 'needs_key'>, string>> = {
   busy: 'it is answering another program, and is not disturbed',
 }
 
-/** Requests wait for a server that loads its model. */
+/** A server that is loading its model is polled often, because requests are waiting for it. */
 const LOADING_POLL_MS = 1000
 
 export class FoundServer extends OwnServer {
   problem: ServerProblem | undefined
   /** Whether `models.servers` names it. */
   isNamed = false
-  /** Until the end of its first poll, it may have any model. */
+  /** True until the first poll has finished. Until then, the server may have any model. */
   isUnknown = true
   private readonly client = new ModelServer(this.id)
   private readonly port = Number(hostAndPort(this.id).port)
   private readonly processes = new ServerProcesses(this.port)
   /** Kept while the server is stopped or loads, so that an error can name it. */
   private inventory: Inventory | undefined
-  /** By `sourceOf`. */
+  /** Fingerprints of the weights, keyed by `sourceOf`. */
   private weights = new Map<string, string | undefined>()
   private polling: Promise<void> | undefined
   private hashing: Promise<void> = Promise.resolve()
@@ -119,7 +119,7 @@ export class FoundServer extends OwnServer {
     }
   }
 
-  /** Also finds out the weights of new models. Never rejects. */
+  /** Polls the server, and fingerprints the weights of new models. Never rejects. */
   async scan(): Promise<void> {
     await this.poll()
     await this.hashing
@@ -132,14 +132,14 @@ export class FoundServer extends OwnServer {
   }
 
   protected reach(): ModelServer | Promise<ModelServer> {
-    // A poll that overlaps with the beginning of an answer could end it.
+    // Wait for a running poll, which could make a server of unknown kind abort its answer.
     return this.kind === 'other' && this.polling !== undefined
       ? this.polling.then(() => this.client)
       : this.client
   }
 
   async renew(): Promise<void> {
-    // A poll that is under way may have begun too early.
+    // A poll that is already running may return stale data, so poll again after it.
     await this.polling
     await this.poll()
   }
@@ -169,13 +169,13 @@ export class FoundServer extends OwnServer {
     this.client.key = this.key
     try {
       const found = await inventoryOf(this.client, known, isBusy)
-      // A web server at a usual port may answer 503 for good.
+      // 503 means loading only for a configured or known server. An unrelated web server on a default port may answer 503 forever.
       this.take(found === 'unavailable' && (this.isNamed || this.inventory !== undefined) ? 'loading' : found)
     } catch (thrown) {
       const { details, message } = toCodedError(thrown)
       const { isAbsent, why = message } = details
       if (isAbsent === true) this.keepNames({ is: 'absent', why: String(why) })
-      // A server with one thread answers no poll while it works.
+      // A single-threaded server cannot answer a poll while it handles a request.
       else if (this.isIdle) this.problem = { is: 'failing', why: String(why) }
     }
     this.client.checksHealth = this.kind === 'ollama'
@@ -240,13 +240,13 @@ export class FoundServer extends OwnServer {
   }
 }
 
-/** Changes when the weights may have changed. */
+/** A cache key that changes whenever the weights may have changed. */
 function sourceOf({ path, entry }: ServerModel): string | undefined {
   const digest = entry?.['digest']
   return path ?? (typeof digest === 'string' ? digest : undefined)
 }
 
-/** The sockets of another account or of a container are hidden. There, descent from a program with this name counts. */
+/** The sockets of other accounts and containers are hidden, so their processes are matched by their own or an ancestor's name. */
 const PROGRAMS: Readonly<Record<string, RegExp>> = {
   ollama: /^ollama/,
   'llama-server': /^llama-server/,
@@ -258,14 +258,14 @@ const PROGRAMS: Readonly<Record<string, RegExp>> = {
 class ServerProcesses {
   private readonly port: number
   private inode: string | undefined
-  /** By pid. Each answer reads files, and is needed for every request. */
+  /** Cached by pid, because the check reads files and is needed for every request. */
   private readonly known = new Map<number, boolean>()
 
   constructor(port: number) {
     this.port = port
   }
 
-  /** @returns whether another socket listens at the port than before. */
+  /** @returns whether the socket that listens on the port has changed. */
   async renew(): Promise<boolean> {
     const before = this.inode
     this.inode = (await listeningPorts())?.get(this.port)
@@ -279,7 +279,7 @@ class ServerProcesses {
     return answer
   }
 
-  /** Where this node finds a file that the server names. */
+  /** Translates a path that the server reports into one that this node can open. */
   async pathOf(path: string): Promise<string> {
     const pid = await pidWith(this.inode)
     return pid === undefined ? path : pathSeenBy(pid, path)

@@ -1,6 +1,6 @@
 /**
- * Shares the GPUs of this machine among its owner, tasks and models, in this order. A server that has to leave gets no
- * new requests, finishes its open ones, and unloads. The driver then shows when the GPU is free.
+ * Shares this machine's GPUs among its owner, tasks and models, in that order of priority. A server that must vacate a GPU gets no new
+ * requests, finishes its open ones, and unloads. The driver then shows when the GPU is free.
  */
 
 import { REASONS, type Reason, type Resources } from '../../../base/index.ts'
@@ -22,7 +22,7 @@ import type { ServerModel } from '../http/index.ts'
 import type { ModelsContext } from './context.ts'
 import type { Objection, OwnServer } from './own-server.ts'
 
-/** The node of a waiting task asks again every second. */
+/** How long a request to clear a GPU lasts. The node of a waiting task repeats it every second. */
 const WANTED_MS = 3000
 /** After an unload the driver is asked this often, so that a task need not wait for the next regular poll. */
 const FREED_CHECK_MS = 100
@@ -33,10 +33,10 @@ export class GpuSharing implements ModelUse {
   private readonly servers: readonly OwnServer[]
   private readonly onChange: () => void
   private readonly owner: OwnerUse
-  /** GPUs that models must leave, by uuid, with the tasks that had them when they were asked for. */
+  /** GPUs that models must vacate, by uuid, each with the tasks that were using it at the time of the request. */
   private readonly wanted = new Map<string, { readonly tasks: readonly string[]; readonly stop: StopTimer }>()
   private readonly unloading = new Set<OwnServer>()
-  /** Servers that have left for the owner. A model that they load afterwards stays, because the owner has asked for it. */
+  /** Servers that have unloaded for the machine's owner. A model that they load afterwards stays, because the owner requested it. */
   private readonly yielded = new Set<OwnServer>()
   private readonly besideTask = new Set<OwnServer>()
   private pids = ''
@@ -48,7 +48,7 @@ export class GpuSharing implements ModelUse {
     this.owner = new OwnerUse(context, (process) => servers.some((server) => server.owns(process)))
   }
 
-  /** Whether other work waits for a GPU that a model has, or has just left. */
+  /** Whether other work is waiting for a GPU that a model occupies or has just vacated. */
   get isClearing(): boolean {
     return this.wanted.size > 0
   }
@@ -103,8 +103,8 @@ export class GpuSharing implements ModelUse {
   }
 
   /**
-   * A server that is no task cannot wait in the queue for a GPU, so a started server is asked to leave here.
-   * @returns whether the server has to wait for that.
+   * A server that does not run as a task cannot queue for a GPU, so this evicts a server that the node started.
+   * @returns whether `server` must wait for the eviction.
    */
   clearFor(server: OwnServer): boolean {
     const { gpus } = this.context
@@ -141,7 +141,7 @@ export class GpuSharing implements ModelUse {
       : { reason: 'gpu_foreign_use', text: `the owner uses the GPU (${program})`, sparesOwner: true }
   }
 
-  /** Unloads the server if it has to leave and has no open request. */
+  /** Unloads the server if it must vacate its GPU and has no open request. */
   giveWay(server: OwnServer): void {
     if (!server.canUnload) return
     this.reportBesideTask(server)
@@ -159,7 +159,7 @@ export class GpuSharing implements ModelUse {
     this.unloading.clear()
   }
 
-  /** Other models are no objection, because they leave for the task of the server. */
+  /** Other models do not block the start, because they are unloaded for this server's task. */
   private objectionToStart(needs: Resources): Objection | undefined {
     const reasons = deviceObjections(needs, this.context.gpus.facts.gpus)
     const [reason] = reasons.includes('gpu_serving') ? [] : reasons
@@ -202,13 +202,13 @@ export class GpuSharing implements ModelUse {
     }
   }
 
-  /** The owner's program on a GPU of the server, or on all GPUs if the server is seen on none. */
+  /** Finds a program of the owner on one of the server's GPUs. If the server is on no GPU, the owner must be using all of them. */
   private ownerBeside(server: OwnServer): string | undefined {
     const { inventory } = this.context.gpus
     const own = inventory.filter((gpu) => this.isSeenOn(server, gpu))
     if (own.length > 0) return own.flatMap((gpu) => this.owner.programOn(gpu) ?? [])[0]
     if (server.task !== undefined) return undefined
-    // Any program that computes could be this server under another name.
+    // With a model loaded, only graphics programs count, because any compute process could be this server under another name.
     const programs = inventory.map((gpu) => this.owner.programOn(gpu, { onlyDrawing: server.hasModel }))
     return programs.includes(undefined) ? undefined : programs[0]
   }
@@ -248,7 +248,7 @@ export class GpuSharing implements ModelUse {
     )
   }
 
-  /** Without the tasks that are model servers. */
+  /** The tasks on a GPU, except those that are model servers. */
   private tasksOn({ uuid }: Gpu): readonly string[] {
     return this.context.gpus.tasksOn(uuid).filter((task) => !this.isServerTask(task))
   }
@@ -262,8 +262,8 @@ interface Sighting {
 }
 
 /**
- * The owner's programs that models give way to: those with more than `gpu.desktopMib` of a GPU's memory. Tasks give way
- * to every program that computes, but a model would then never answer beside a browser or an open notebook.
+ * Tracks the owner's programs that models yield to: those using more than `gpu.desktopMib` of GPU memory. Tasks yield to every compute
+ * process, but under that rule a browser or an open notebook would block models forever.
  */
 class OwnerUse {
   private readonly context: ModelsContext
@@ -307,7 +307,7 @@ class OwnerUse {
         ownerOf,
         desktopMib: config.gpuDesktopMib,
         ignoredPrograms: config.gpuIgnorePrograms,
-        // A server may be recognised only after its process was seen, so `programOn` asks.
+        // Model servers are filtered out later, in `programOn`, because one may be recognised only after its process was seen.
         isModelServer: () => false,
       })
     this.users.set(gpu, users)

@@ -80,7 +80,7 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
     recordFields: () => ({ models_version: models.version }),
     warnings: () => models.warnings,
     urls: () => models.urls,
-    // A node keeps its models off a GPU only while it is asked again and again, so a lost request does no harm.
+    // A lost request is harmless: it is repeated for as long as the node should keep its models off the GPU.
     onGpusWanted: (peer, uuids) =>
       void rpc.request(peer, CLEAR_GPUS, { uuids }, CLEAR_TIMEOUT_MS).catch(() => undefined),
   }

@@ -45,12 +45,12 @@ export const LIST_MODELS = peerRequest('models.list', {
   input: z.object({ looks: z.boolean() }),
   output: z.object({
     offers: z.array(offerSchema).max(LIMITS.modelsMax).readonly(),
-    /** Servers that are loading a model whose name they do not tell yet. */
+    /** Servers that are loading a model and do not report its name yet. */
     loading: z.array(name).max(LIMITS.modelServersMax).readonly().optional(),
   }),
 })
 
-/** The GPUs that a waiting task would get. */
+/** Asks a node to unload its models from the GPUs that a waiting task would get. */
 export const CLEAR_GPUS = peerRequest('models.clear', {
   roles: GIVES,
   input: z.object({ uuids: z.array(name).max(LIMITS.gpuDevicesMax) }),
@@ -66,7 +66,7 @@ export const callFrame = z.object({
   path: z.enum(CALL_PATHS),
   /** Sent only for routes of the feature `model_forms`. */
   boundary: z.string().regex(BOUNDARY).optional(),
-  /** Another name for the model can make a body longer than it came. */
+  /** Replacing the model name can make a body longer than the original. */
   bytes: z
     .int()
     .positive()

@@ -16,7 +16,7 @@ const LISTEN_RETRY_MS = 2000
 
 interface ModelsInit {
   readonly dataDir: string
-  /** Loads the settings as at the start. */
+  /** Reloads the settings in the same way as at startup. */
   readonly readConfig: () => ModelsConfig
   readonly sharesAtStart: boolean
   readonly pull?: Pull
@@ -28,8 +28,8 @@ export class Models {
   private running: RunningModels | undefined
   private stopRetry: StopTimer | undefined
   /**
-   * The first and the last record of a node must also say that it shares models. Otherwise the others would call them unknown
-   * during a restart, and no request would wake the machine.
+   * The version advertised while the node starts or stops. Without it, other nodes would report its models as unknown during a restart,
+   * and no request would wake the machine.
    */
   private versionAtRest: number | undefined
   /** Changes of the settings happen one after the other. */
@@ -48,7 +48,7 @@ export class Models {
       return {}
     })
     context.rpc.handle(LIST_MODELS, async ({ looks }, from) => {
-      // The other node keeps its last list.
+      // Refusing makes the other node keep its last list.
       if (this.versionAtRest !== undefined)
         throw new CodedError('models.refused', {
           node: context.self,
@@ -87,7 +87,7 @@ export class Models {
     return this.running === undefined ? [] : [...this.running.failures, ...this.running.own.lastingFaults()]
   }
 
-  /** Follows these settings. @throws CodedError `config.invalid` */
+  /** Applies these settings. @throws CodedError `config.invalid` */
   follow(config: ModelsConfig): Promise<void> {
     return this.inTurn(() => this.change(config))
   }

@@ -33,7 +33,7 @@ const SCAN_TIMEOUT_MS = 1000
 const BUILT_IN_GPU_MIB = 2048
 
 export class OwnModels {
-  /** Changes with the offers, so that other nodes see in the record when to ask for them. */
+  /** Changes whenever the offers do. Other nodes see it in the node record, and then fetch the offers again. */
   version: number
   readonly sharing: GpuSharing
   private readonly context: ModelsContext
@@ -48,13 +48,13 @@ export class OwnModels {
     this.sharing = new GpuSharing(context, this.servers, () => this.changed())
     context.gpus.models = this.sharing
     this.stopScans = context.scheduler.every(SCAN_EVERY_MS, () => {
-      // A web server at a usual port is left alone.
+      // An unrelated web server on a default port is not polled.
       for (const server of this.found)
         if (server.toleratesPolls && (server.isNamed || server.problem?.is !== 'stranger')) void server.scan()
     })
   }
 
-  /** Servers that are still in the settings stay, with their requests. */
+  /** Applies new settings. Servers that are still configured are kept, with their open requests. */
   follow(config: ModelsConfig): void {
     const { context, turns, refresh: changed } = this
     turns.budgetMib = config.memoryMib
@@ -80,7 +80,7 @@ export class OwnModels {
     return freePort()
   }
 
-  /** Keeps a task of `from` as a helper until it ends. `undefined` if it does not run here. */
+  /** Registers a task of `from` as a helper until it ends. Returns `undefined` if the task does not run here. */
   helperFor(from: PeerId, taskId: TaskId): HostedHelper | undefined {
     const running = (): ReturnType<StartContext['taskOf']> => this.context.starts.taskOf(from, taskId)
     if (running() === undefined) return undefined
@@ -109,7 +109,7 @@ export class OwnModels {
     return this.servers.filter((server) => server instanceof HostedHelper)
   }
 
-  /** The servers that have not told the names of their models yet, mostly because they are loading one. */
+  /** The servers that have not reported their model names yet, usually because they are loading a model. */
   get loading(): readonly string[] {
     return this.found
       .filter(({ problem, isUnknown }) => isUnknown || problem?.is === 'loading')
@@ -186,7 +186,7 @@ export class OwnModels {
     for (const server of this.servers) server.close()
   }
 
-  /** For `ollama stop`. Other servers would unload all their models, and an open request may be a night's work. */
+  /** Handles `ollama stop`, only for an idle server that the node started: other servers would unload all their models, and an open request may be hours of work. */
   private async stopStarted(server: OwnServer, sink: AnswerSink): Promise<void> {
     if (server.task === undefined || !server.isIdle) {
       const why =
@@ -233,7 +233,7 @@ export class OwnModels {
     return mib > BUILT_IN_GPU_MIB && mib * MiB >= sizeBytes / 2
   }
 
-  /** The GPUs tell `sharing`, which tells this object. */
+  /** Refreshing the GPUs notifies `sharing`, which then calls `changed` on this object. */
   private readonly refresh = (): void => {
     if (this.context.gpus.models === this.sharing) this.context.gpus.refresh()
   }

@@ -1,4 +1,4 @@
-/** A model server of this machine. It counts its requests, because ollama does not tell them, and measures loading times. */
+/** A model server of this machine. The class counts open requests, which ollama does not report, and measures loading times. */
 
 import { homedir } from 'node:os'
 import { CodedError, type PeerId, type Reason, type Resources, type TaskId } from '../../../base/index.ts'
@@ -14,13 +14,13 @@ import {
 } from '../http/index.ts'
 import type { ModelsContext } from './context.ts'
 
-/** Counts for a model until its loading was measured. */
+/** The assumed loading time of a model until it has been measured. */
 const USUAL_LOAD_MS = 5000
 
 export interface Objection {
   readonly reason: Reason
   readonly text: string
-  /** Requests of this machine are the owner's too, so they get the server if no other one can answer. */
+  /** Local requests also come from the owner, so they may use the server if no other one can answer. */
   readonly sparesOwner?: boolean
 }
 
@@ -48,7 +48,7 @@ export abstract class OwnServer {
     return undefined
   }
 
-  /** Read each time, so that a corrected file counts at the next poll. */
+  /** Read each time, so that a corrected file takes effect at the next poll. */
   protected get key(): string | undefined {
     if (this.keyFile === undefined) return undefined
     try {
@@ -66,12 +66,12 @@ export abstract class OwnServer {
     return undefined
   }
 
-  /** More about its state, for people. */
+  /** Human-readable details of the server's state. */
   get detail(): string | undefined {
     return undefined
   }
 
-  /** It has answered no poll, so it is asked last. */
+  /** Whether the server failed its last poll, in which case it is tried last. */
   get isDoubtful(): boolean {
     return false
   }
@@ -84,7 +84,7 @@ export abstract class OwnServer {
     return this.open.size === 0
   }
 
-  /** Whether a model may be on its way to a GPU on which the driver does not show it yet. */
+  /** Whether a model may be loading onto a GPU without the driver showing it yet. */
   get isLoading(): boolean {
     return this.loads > 0
   }
@@ -121,7 +121,7 @@ export abstract class OwnServer {
     const answered = Promise.withResolvers<void>()
     let isStale = false
     const head: AnswerSink['head'] = (status, contentType) => {
-      // The head of an answer that is no stream comes only after its last token.
+      // Only streams are measured, because the headers of a non-streaming answer arrive after its last token.
       if (loads && status === 200 && !contentType.startsWith('application/json'))
         this.loadTimes.set(name, scheduler.now() - begin)
       isStale = status === 401 || status === 404 || status === 503
@@ -150,7 +150,7 @@ export abstract class OwnServer {
 
   abstract close(): void
 
-  /** The settings do not name it any more. */
+  /** Called when the server has been removed from the settings. */
   retire(): void {
     this.close()
   }

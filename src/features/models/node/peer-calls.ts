@@ -1,4 +1,4 @@
-/** Sends requests to the model servers of other machines. Streams are used again, because a new one costs a round trip. */
+/** Sends requests to the model servers of other machines. Streams are reused, because a new one costs a round trip. */
 
 import { CodedError, decode, encode, LIMITS, type PeerId } from '../../../base/index.ts'
 import { sleep, WANTED_MS } from '../../../node/index.ts'
@@ -9,7 +9,7 @@ import { errorFrame, headFrame, MODELS_STREAM } from './messages.ts'
 import type { AddressedCall } from './own-models.ts'
 
 const UNUSED_MS = 60_000
-/** A request that can still go elsewhere leaves a machine after this much silence, if membership doubts it too. */
+/** A request without a response yet fails over after this much silence, if membership no longer reports the machine as alive. */
 const DOUBT_MS = 1500
 const CONNECT_MS = 3000
 const CONNECT_CHECK_MS = 20
@@ -25,7 +25,7 @@ export class PeerCalls {
   /** @throws CodedError `models.machine_lost`, the error of the other node, or the reason of `cancel`. */
   async ask(peer: PeerId, call: AddressedCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
     const [kept] = this.unused.get(peer) ?? []
-    // This takes the stream out of the unused ones.
+    // The close handler removes the stream from the idle pool.
     kept?.onClose()
     const calls = kept === undefined || kept.stream.destroyed ? await this.open(peer) : kept
     try {
@@ -97,7 +97,7 @@ export class PeerCalls {
     }
     void calls.send('call', encode({ ...call, bytes: lengthOf(body) }))
     void calls.upload(body)
-    // Ticks are counted instead of time, so that a sleep of this machine is not held against the other one.
+    // Counts ticks instead of elapsed time, so that a suspend of this machine does not look like silence from the peer.
     const stopWatch = scheduler.every(ALIVE_EVERY_MS, () => {
       transport.want(peer, WANTED_MS)
       silentMs = stream.isPaused() ? 0 : silentMs + ALIVE_EVERY_MS

@@ -11,7 +11,7 @@ import { LIST_MODELS, type Offer } from './messages.ts'
 import { SleeperOffers } from './sleeper-offers.ts'
 
 const FETCH_MS = 2000
-/** Older counts of other machines' requests say nothing. */
+/** Request counts from other machines are ignored when they are older than this. */
 const COUNTS_MS = 5000
 
 interface Known {
@@ -33,7 +33,7 @@ export class PeerOffers {
     this.sleepers = new SleeperOffers(context)
   }
 
-  /** The offers of a machine that is away stay known, so that an error can name it. */
+  /** The offers of an unreachable machine are kept, so that an error can name the machine. */
   of(node: Candidate, isWanted: (name: string) => boolean): readonly Offer[] {
     if (!this.shares(node)) return []
     const all = node.sleep === undefined ? this.known.get(node.peer)?.offers : this.sleepers.of(node.peer)
@@ -61,7 +61,7 @@ export class PeerOffers {
     void this.update(this.context.nodes().filter(({ peer }) => this.context.isWakeable(peer)))
   }
 
-  /** Asks how busy these machines are, for the requests that follow. */
+  /** Refreshes these machines' request counts in the background, for routing later requests. */
   recount(nodes: readonly Candidate[]): void {
     for (const node of this.reachable(nodes))
       if (this.ageMs(node) > COUNTS_MS / 5) void this.fetch(node.peer, false)

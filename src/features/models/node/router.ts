@@ -1,4 +1,4 @@
-/** Takes a request from server to server until one of them answers. */
+/** Tries a request on one server after another until one of them answers. */
 
 import { CodedError, type Reason, toCodedError } from '../../../base/index.ts'
 import { sleep } from '../../../node/index.ts'
@@ -167,7 +167,7 @@ export class Router implements ModelService {
     this.peers.stop()
   }
 
-  /** @param isForClient false: only the status of the answer counts. @returns why the server has not answered. */
+  /** @param isForClient if false, the response body is discarded and only its status is checked. @returns the error, if the attempt failed. */
   private async attempt(
     place: Place,
     question: Named,
@@ -184,7 +184,7 @@ export class Router implements ModelService {
     const ask: PlaceLink['ask'] = async (call, sink) => {
       const head: AnswerSink['head'] = (told, contentType) => {
         status = told
-        // Servers answer 500 or 404 to a bad request too, so no other status counts against them.
+        // Only an overload status counts as a server failure, because servers also answer a bad request with 500 or 404.
         hasFailed = OVERLOADED.includes(told)
         sink.head(told, contentType)
       }
@@ -255,7 +255,7 @@ class Tries {
 
   add({ key }: Place, error: CodedError, status: number | undefined): void {
     this.lastError = error
-    // A lost connection may have been replaced already, as after a sleep. A server that answers 503 may be loading.
+    // These errors get one retry: a lost connection may already be restored, as after a sleep, and 503 may mean that a model is loading.
     const mayPass = error.code === 'models.machine_lost' || status === 503
     const isExcused = mayPass && !this.excused.has(key)
     if (mayPass) this.excused.add(key)
@@ -284,7 +284,7 @@ const canUnload = (place: Place): boolean =>
 
 function callFor(question: Named, { offer: { name, ollamaVersion } }: Place): ModelCall {
   const { path, boundary } = question
-  // ollama reads names as the mesh does, so a long body need not be written again for it.
+  // ollama normalizes names as the mesh does, so a large body need not be rewritten.
   const isSameName = ollamaVersion !== undefined && modelKey(name) === modelKey(question.model)
   const body = isSameName ? question.body : bodyFor(question, name)
   return boundary === undefined ? { path, body } : { path, body, boundary }

@@ -44,7 +44,7 @@ export class RunningModels {
     return this.proxy.listeners.failures.map(({ message, hint }) => `${message}; ${hint}`)
   }
 
-  /** Requests end only if what they use is switched off. Calls must not overlap. */
+  /** Applies new settings. Open requests end only if the proxy or sharing that they use is switched off. Calls must not overlap. */
   async follow(config: ModelsConfig, token: string | undefined): Promise<void> {
     this.config = config
     this.token = token

@@ -10,7 +10,7 @@ import type { ModelsContext } from './context.ts'
 import { callFrame } from './messages.ts'
 import type { OwnModels } from './own-models.ts'
 
-/** A function that is made inside `answer` would keep the body in memory for as long as the stream is kept. */
+/** Declared here because a closure inside `answer` would keep the body in memory for as long as the stream lives. */
 const IGNORE = (): void => undefined
 
 export class ServedCalls {
@@ -32,7 +32,7 @@ export class ServedCalls {
     this.expectCall(from, new CallStream(stream))
   }
 
-  /** Tells the open requests why they end. The other node closes their streams when it has read that. */
+  /** Fails the open requests because sharing has stopped. The other node closes each stream after reading the error. */
   refuse(): void {
     const why = 'its owner has stopped sharing models'
     for (const stream of this.streams) {

@@ -39,7 +39,7 @@ export class SleeperOffers {
   }
 }
 
-/** Leaves out what holds only for the moment, so that requests cause no writes. */
+/** Drops an offer's transient state, so that requests do not cause disk writes. */
 const unloaded = ({ objection: _objection, running: _running, ...offer }: Offer): Offer => ({
   ...offer,
   state: 'asleep',

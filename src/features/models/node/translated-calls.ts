@@ -30,10 +30,10 @@ export interface PlaceLink {
   ask(call: ModelCall, sink: AnswerSink): Promise<void>
 }
 
-/** A server of `[models.start]` has the name of its model in place of an address. */
+/** Whether the server is from `[models.start]`. Such a server is identified by its model name instead of an address. */
 export const isStarted = ({ offer }: Place): boolean => offer.server === offer.name
 
-/** Whether the server has its model, or is on the way to it. */
+/** Whether the server has loaded its model or is starting up. */
 export const isUp = ({ offer }: Place): boolean =>
   ['loaded', 'starting', 'waiting', 'fetching'].includes(offer.state)
 
@@ -82,7 +82,7 @@ async function translationFor({ path, body, model, unloads }: Named, link: Place
   })
   if (translation.call !== undefined && !link.knows(translation.call.path))
     throw new CodedError('models.unavailable', { model, why: `${node.nodeId}: ${NEEDS_UPGRADE}` })
-  // llama-server answers as if there were no tools when its template has no place for them.
+  // llama-server silently ignores tools if its chat template does not support them.
   if (translation.hasTools === true && factsOf(undefined, await propsOf(link)).hasTools === false)
     throw new CodedError('models.no_tools', { model, node: node.nodeId })
   return translation
@@ -106,7 +106,7 @@ async function stop(model: string, link: PlaceLink): Promise<void> {
   throw new CodedError('models.cannot_stop', { model, node: node.nodeId, why })
 }
 
-/** `undefined` if the server does not tell them. */
+/** Fetches llama-server's `/props`. Returns `undefined` if the server does not provide them. */
 async function propsOf(link: PlaceLink): Promise<unknown> {
   const { kind, name } = link.place.offer
   // The command of a started server may be a script or a container with llama-server in it.

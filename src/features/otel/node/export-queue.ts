@@ -11,7 +11,7 @@ interface ExportQueueInit {
   readonly scheduler: Pick<Scheduler, 'after'>
   /** Never rejects, and settles soon after `stop` aborts. */
   readonly post: (items: readonly string[], stop: AbortSignal) => Promise<Posted>
-  /** Called when `trouble` has a new text. */
+  /** Called when `problem` has a new text. */
   readonly onProblem: (why: string) => void
 }
 
@@ -42,7 +42,7 @@ export class ExportQueue {
     if (this.sending === undefined && this.stopTimer === undefined) this.sendAfter(BATCH_DELAY_MS)
   }
 
-  /** Tries once more to send what waits, for `otlpStopMsMax` at most. */
+  /** Makes a last attempt to send the queued items, for at most `otlpStopMsMax`. */
   async stop(): Promise<void> {
     this.isStopping = true
     this.stopTimer?.()

@@ -27,7 +27,7 @@ export async function create(host: Host): Promise<Parts<Record<never, never>, Pi
     version: VERSION,
   })
   host.node.events.tracer = otel
-  // It stops after the core, so that the tasks which end with the node are still sent.
+  // The exporter stops after the core, so that it still sends the traces of tasks that end at shutdown.
   host.onStop(() => otel.stop())
   return {
     handlers: {},

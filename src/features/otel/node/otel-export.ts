@@ -64,7 +64,7 @@ export class OtelExport implements TaskTracer {
       this.exporters.get('traces')?.queue.add(taskSpans(record, trace).map(spanJson))
   }
 
-  /** A worker cannot tell whether a task has a caller, so it sends only what its submitter would send in both cases. */
+  /** A worker does not know whether a task continues a caller's trace, so it exports only if the submitter would export either way. */
   executionEnded(record: OfferRecord): void {
     const trace = traceContextOf(record.traceparent)
     if (trace !== undefined && this.isInShare(trace) && (trace.isSampled || !this.sampler.followsCaller))
@@ -87,12 +87,12 @@ export class OtelExport implements TaskTracer {
     await Promise.all([...this.exporters.values()].map(({ queue }) => queue.stop()))
   }
 
-  /** The end of a trace id is random, so all machines choose the same share. */
+  /** Samples by the random end of the trace id, so that all machines choose the same traces. */
   private isInShare({ traceId }: TraceContext): boolean {
     return Number.parseInt(traceId.slice(-8), 16) < this.sampler.ratio * 2 ** 32
   }
 }
 
-/** Only the origin is shown, because the rest of an address can hold a key. */
+/** Only the origin is shown, because the rest of the URL can contain an API key. */
 const problemText = (signal: Signal, { url }: Destination, why: string): string =>
   `the collector at ${url.origin} does not take the ${signal} of this node, because ${why}; check the collector, its address and the headers`

@@ -17,7 +17,7 @@ type Environment = Readonly<Record<string, string | undefined>>
 export interface Sampler {
   /** Whether the caller of a task decides if it is traced. */
   readonly followsCaller: boolean
-  /** The share of the other tasks that are traced. */
+  /** The fraction of tasks that are traced when the caller does not decide. */
   readonly ratio: number
 }
 
@@ -73,13 +73,13 @@ function destinationOf(
     )
     return undefined
   }
-  // The variable of one signal is the whole address. People often paste that form into the general one as well.
+  // A per-signal variable is a complete URL. Other endpoints get the signal's path, after removing one that the user pasted in.
   if (endpoint !== undefined || !name('ENDPOINT').includes(signal))
     url.pathname = `${url.pathname.replace(/(\/v1\/(traces|logs))?\/*$/, '')}/v1/${signal.toLowerCase()}`
   return {
     url,
     headers: { ...variables.pairs(name('HEADERS'), checkHeader), ...ownHeaders },
-    // The standard lets 0 mean the longest time.
+    // The OpenTelemetry standard allows 0 to mean the maximum timeout.
     timeoutMs: (variables.number(name('TIMEOUT'), LIMITS.otlpWaitMsMax) ?? 10_000) || LIMITS.otlpWaitMsMax,
     isCompressed: variables.choice(name('COMPRESSION'), ['none', 'gzip']) === 'gzip',
     tls: {
@@ -100,7 +100,7 @@ class Variables {
   }
 
   text(name: string): string | undefined {
-    // Files of variables for Docker keep their quotes.
+    // Strips quotes, which Docker's env files keep as part of the value.
     return this.env[name]?.trim().replace(/^(["'])(.*)\1$/, '$2') || undefined
   }
 

@@ -1,9 +1,9 @@
-/** Writes spans and log records in the JSON form of OTLP: ids are hexadecimal, enumerations are numbers, and 64-bit integers are texts. */
+/** Writes spans and log records as OTLP JSON: ids are hexadecimal, enums are numbers, and 64-bit integers are strings. */
 
 import { LIMITS } from '../../../base/index.ts'
 import type { NodeEvent } from '../../../node/control/index.ts'
 
-/** Numbers are whole. */
+/** Numbers must be integers. */
 export type Attributes = Readonly<Record<string, string | number | boolean | undefined>>
 
 export type Signal = keyof typeof FIELDS
@@ -17,7 +17,7 @@ export interface Span {
   readonly startUnixMs: number
   readonly endUnixMs: number
   readonly attributes: Attributes
-  /** Why it has failed, as a code. */
+  /** The error code, if the span has failed. */
   readonly failure?: string | undefined
 }
 
@@ -56,7 +56,7 @@ export function controlRecordJson({ atUnixMs, sequence, reason, detail }: NodeEv
     observedTimeUnixNano: nanos(atUnixMs),
     ...(reason === undefined ? INFO : WARN),
     eventName: CONTROL_EVENT,
-    // Many stores of logs show only the body.
+    // Many log backends show only the body.
     body: { stringValue: CONTROL_EVENT },
     attributes: listOf({
       'populi.who': detail['who'],
@@ -88,5 +88,5 @@ function listOf(attributes: Attributes): readonly object[] {
 
 const nanos = (unixMs: number): string => `${Math.round(unixMs)}000000`
 
-/** A strict receiver refuses the whole request for half a character. */
+/** A strict collector rejects the whole request if truncation leaves a lone surrogate. */
 const cut = (text: string): string => text.slice(0, LIMITS.eventTextCharsMax).toWellFormed()

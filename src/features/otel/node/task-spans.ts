@@ -1,6 +1,6 @@
 /**
- * Makes the spans of an ended task from its record (docs/operating/tracing.md). They contain names, ids and codes. Arguments, variables, output and the texts
- * of errors can hold secrets, and stay out.
+ * Builds the spans of an ended task from its record (docs/operating/tracing.md). They contain names, ids and codes. Arguments, variables,
+ * output and error messages are omitted, because they can contain secrets.
  */
 import { basename } from 'node:path'
 import { type LeaseId, workTypeOf } from '../../../base/index.ts'
@@ -19,13 +19,13 @@ import type { Attributes, Span } from './otlp-json.ts'
 /** The time that a task spent in one state. */
 interface Stage {
   readonly change: TaskChange
-  /** The change that ended it. */
+  /** The state change that ended this stage. */
   readonly next: TaskChange
   /** Why placement had last chosen a node. */
   readonly placedFor: string | undefined
 }
 
-/** The stages from the offer of a task under one lease until that attempt was over. */
+/** The stages of one attempt, from the offer under its lease to its end. */
 interface Run {
   readonly first: Stage
   last: Stage
@@ -51,7 +51,7 @@ export function taskSpans(record: TaskRecord, trace: TraceContext): readonly Spa
     const run = ['offered', 'running', 'fallback'].includes(state) ? runs.get(leaseId) : undefined
     if (run !== undefined) run.last = stage
     const name = STAGE_NAMES[state]
-    // Every task begins in the queue, also if it does not wait.
+    // Skips the first stage, because every task starts as queued even if it never waits.
     if (name === undefined || index === 0) continue
     spans.push({
       traceId: root.traceId,
@@ -69,7 +69,7 @@ export function taskSpans(record: TaskRecord, trace: TraceContext): readonly Spa
   return [...spans, ...cancelSpans(record, root)]
 }
 
-/** The span at the worker, from the start of the command until nothing of it was left. An attempt that never started has none. */
+/** The worker's span, from the start of the command until all its processes have exited. An attempt that never started has none. */
 export function executionSpans(record: OfferRecord, { traceId }: TraceContext): readonly Span[] {
   const { taskId, leaseId, work, runs, outcome, pid } = record
   const [start, end] = [runs.find(({ state }) => state === 'start'), runs.at(-1)]
@@ -98,7 +98,7 @@ function stagesOf(history: readonly TaskChange[]): readonly Stage[] {
   let [change] = history
   let placedFor: string | undefined
   for (const next of history) {
-    // The history also has entries, which repeat the state.
+    // History entries that only repeat the state begin no stage, unless the reason for waiting has changed.
     const isNewWait = next.state === 'queued' && next.reason !== change?.reason
     if (change === undefined || (next.state === change.state && !isNewWait)) continue
     // A task that falls back to its submitter is offered there without being placed.
@@ -167,7 +167,7 @@ function cancelSpans({ taskId, attempt, runs }: TaskRecord, root: Span): readonl
   return [{ ...root, ...ids, name: 'cancel', startUnixMs: asked.atUnixMs, attributes, failure: undefined }]
 }
 
-/** The results of placing and leasing stand in the change that follows them. */
+/** The outcome of placing or leasing is recorded in the next state change. */
 function stageAttributes({ taskId }: TaskRecord, { change, next }: Stage): Attributes {
   const { state, node, reason, detail } = change.state === 'placing' ? next : change
   const isFromPlacement = change.state !== 'leasing' && (state === 'queued' || state === 'leasing')

@@ -19,7 +19,7 @@ export function detailLines(what: Shown, state: TopState, display: Display): rea
   return [['It is not there any more. Escape goes back.']]
 }
 
-/** Names and values. A long value goes on below itself, and a missing one takes no line. */
+/** Renders labelled values. Long values wrap with a hanging indent, and missing ones are skipped. */
 function fields(
   display: Display,
   values: readonly (readonly [name: string, value: string | undefined])[],

@@ -5,7 +5,7 @@ export type Key = string
 
 const ESCAPE = '\u001b'
 
-/** As xterm sends them, in the normal mode and in that for applications, and for the number of a VT220. */
+/** Escape sequences of xterm, in normal and application mode, and the numbered ones of the VT220. */
 const SEQUENCES: Readonly<Record<string, Key>> = {
   A: 'up',
   B: 'down',
@@ -32,7 +32,7 @@ const CONTROLS: Readonly<Record<string, Key>> = {
   '\u000c': 'ctrl-l',
 }
 
-/** A whole sequence after the escape character, or what has arrived of one. */
+/** Matches a complete or partial sequence after the escape character. */
 const SEQUENCE = /^(?:\[([\d;?<]*[@-~])?|O([@-~])?)/
 const CUT_OFF = /^[[O][\d;?<]*$/
 

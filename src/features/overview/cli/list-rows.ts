@@ -1,4 +1,4 @@
-/** The further lists of `populi top`: all tasks, schedules and models. */
+/** Renders the additional lists of `populi top`: all tasks, schedules and models. */
 
 import { ago, stateColour } from '../../../cli/render/index.ts'
 import type { ListedTask } from '../render/listed-task.ts'

@@ -74,7 +74,7 @@ export class LiveTop {
       this.isOver = true
       this.output?.abort()
       ignore()
-      // A terminal that was closed takes nothing any more.
+      // The write fails if the terminal has been closed.
       await io.stdout.write(CLOSE).catch(() => undefined)
       passed.restore(false)
     }
@@ -113,7 +113,7 @@ export class LiveTop {
         this.problem = messageOf(thrown)
       }
       this.draw()
-      // Without a leader, some answers take as long as the pause.
+      // Subtracts the request's duration, because without a leader it can be as long as the poll interval.
       await io.pause(Math.max(PAUSE_MS_MIN, POLL_MS - (io.now() - from)))
     }
   }
@@ -131,14 +131,14 @@ export class LiveTop {
     return { ...this.view, ...this.lists }
   }
 
-  /** Reads the list on the screen when the user has chosen another one, or when it is old. */
+  /** Fetches the displayed list when the user has switched lists, or when it is stale. */
   private readList(): void {
     const { cli, state, view } = this
     const { pane, listsAll, partOf, filter } = state
     const key = listsAll ? `tasks ${partOf} ${filter}` : pane
     const isSame = key === this.listing.key
     const isFresh = cli.io.now() - this.listing.at < (pane === 'models' ? MODELS_POLL_MS : POLL_MS)
-    // An opened task must not drop out of its list.
+    // The task list is not refreshed while a task is open, so that the task cannot drop out of it.
     if (this.isOver || (isSame && (this.listing.isOpen || isFresh || (listsAll && pane !== 'mesh')))) return
     if (!isSame) this.lists = {}
     const read = listsAll
@@ -209,7 +209,7 @@ export class LiveTop {
     work.then(show, (thrown: unknown) => show(messageOf(thrown)))
   }
 
-  /** Replaces "no such task" for a task that is on the screen. */
+  /** Replaces the error "no such task" with a better explanation if the task is on the screen. */
   private opening(taskId: TaskId, work: Promise<undefined>): Promise<string | undefined> {
     return work.catch((thrown: unknown) => {
       const task = taskOf(this.view, `task ${taskId}`)

@@ -66,7 +66,7 @@ function workOf({ machine, gpu, isFirst }: Row, view: OverviewView): Line {
 const GAP = 2
 const GAP_TEXT = ' '.repeat(GAP)
 
-/** @param width the columnWidth for a row. Columns that matter less are left out until the others fit. */
+/** @param width the width available for a row. Less important columns are dropped until the rest fit. */
 export function machineRows(
   view: OverviewView,
   machines: readonly MeshMachineView[],

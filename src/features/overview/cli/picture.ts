@@ -20,7 +20,7 @@ import {
 } from './state.ts'
 import { endedLine, runningLine, waitingLines } from './task-rows.ts'
 
-/** A line that belongs to something that can be selected. */
+/** A line on the screen. `key` identifies the selectable machine or task that it belongs to. */
 interface Row {
   readonly key?: string
   readonly line: Line
@@ -41,7 +41,7 @@ export function wholePicture(what: Shown, display: Display): readonly string[] {
   ].map((line) => drawn(line, display))
 }
 
-/** Exactly as many lines as the terminal has, or fewer. */
+/** Renders the screen, with at most as many lines as the terminal has. */
 export function screen(
   what: Shown,
   state: TopState,
@@ -66,7 +66,7 @@ function title(what: Shown): Line {
 
 type ShownBanner = Pick<BannerView, 'fault'> & Partial<BannerView>
 
-/** @param height lines for whole banners. The first one is always shown. */
+/** @param height the number of lines available. Only banners that fit completely are shown, but always at least the first. */
 function bannerRows({ view, problem }: Shown, { columns }: Display, height: number): readonly Row[] {
   const own = problem === undefined ? [] : [{ fault: problem, node: undefined }]
   const all = [...own, ...view.banners].map(({ node, subject, fault, remedy }: ShownBanner) => {
@@ -127,9 +127,9 @@ const text = (colour: Colour, words: string): Row => ({ line: [[colour, words]] 
 const MARK = '  '
 const SELECTED_MARK: Line = [['bold', '> ']]
 
-/** Scrolls as far as the selection needs. */
+/** Scrolls to keep the selection visible. */
 function meshBody(what: Shown, state: TopState, display: Display, height: number): readonly Line[] {
-  // In a small window the machines matter more.
+  // Banners are limited, because the machines matter more in a small window.
   const kept = bannerRows(what, display, height / 3).slice(0, height / 2)
   const rows = state.listsAll ? listRows(what, state, display) : meshRows(what, state.filter, display)
   const size = height - kept.length

@@ -1,4 +1,4 @@
-/** Asks the node for the further lists of `populi top`. */
+/** Fetches the additional lists of `populi top` from the node. */
 
 import { LIMITS } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'

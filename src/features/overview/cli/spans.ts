@@ -21,7 +21,7 @@ export function hasUnicode({ env }: Pick<CliIo, 'env'>): boolean {
 }
 
 const BARS = '▁▂▃▄▅▆▇█'
-/** Characters of about the same meaning. */
+/** ASCII replacements for Unicode characters. */
 const IN_ASCII: Readonly<Record<string, string>> = {
   ...Object.fromEntries([...BARS].map((bar, at) => [bar, '_.:-=+*#'[at] ?? '#'])),
   '…': '~',
@@ -34,7 +34,7 @@ const inAscii = (text: string): string =>
 
 const textOf = (span: Span): string => (typeof span === 'string' ? span : span[1])
 
-/** The line as the terminal gets it, cut at its right edge. Text of other machines cannot move the cursor. */
+/** Renders a line, truncated to the terminal's width. Text is sanitized, so that other machines cannot move the cursor. */
 export function drawn(line: Line, { columns, paint, isUnicode }: Display): string {
   let columnsLeft = columns
   let text = ''
@@ -52,7 +52,7 @@ export function drawn(line: Line, { columns, paint, isUnicode }: Display): strin
 export const widthOf = (line: Line): number =>
   line.reduce((sum, span) => sum + textWidth(printable(textOf(span))), 0)
 
-/** Wraps between words, but not inside a command in backticks. `drawn` truncates anything longer than a line. */
+/** Wraps between words, but not inside a command in backticks. Anything longer than a line is truncated when rendered. */
 export function wrapped(text: string, width: number): readonly string[] {
   const lines: string[] = []
   for (const word of printable(text).match(/(?:`[^`]*`|\S)+/g) ?? []) {
@@ -64,7 +64,7 @@ export function wrapped(text: string, width: number): readonly string[] {
   return lines
 }
 
-/** One bar for each part of the values, which are between 0 and `max`. A part without values is empty. */
+/** Renders values from 0 to `max` as a sparkline. Each bar is the mean of one bucket, and an empty bucket is blank. */
 export function chart(values: readonly (number | undefined)[], width: number, max = 100): string {
   const bars = Array.from({ length: width }, (_, at) => {
     const from = Math.floor((at * values.length) / width)

@@ -42,18 +42,18 @@ export const isOld = ({ now, heardAt, problem }: Shown): boolean =>
 export const timeOf = (what: Shown): number =>
   what.view.atUnixMs + (isOld(what) ? 0 : what.now - what.heardAt)
 
-/** `mesh` is the list in which the arrows select. */
+/** `mesh` is the main list, in which the arrow keys move the selection. */
 type Pane = 'mesh' | 'details' | 'output' | 'help' | 'schedules' | 'models'
 
 export interface TopState {
   readonly pane: Pane
-  /** The list has all tasks with their history, in place of the overview. */
+  /** Whether the list of all tasks, including past ones, is shown instead of the overview. */
   readonly listsAll: boolean
-  /** That list has only the members of this array or group. */
+  /** Restricts the list of all tasks to the members of this array or group. */
   readonly partOf: TaskId | undefined
   /** `machine attic` or `task 81`; `undefined` until an arrow was pressed. */
   readonly selected: string | undefined
-  /** Its place in the list, for when it is gone. */
+  /** The index of the selection, used when the selected item disappears. */
   readonly place: number
   readonly filter: string
   readonly isTyping: boolean
@@ -61,7 +61,7 @@ export interface TopState {
   readonly asksToStop: TaskId | undefined
   /** The result of the last key press, or the reason why it did nothing. */
   readonly notice: string | undefined
-  /** Lines that a long pane is scrolled: down from its top, and for output up from its end. */
+  /** The scroll offset in lines: from the bottom for the output pane, and from the top for the others. */
   readonly scrolled: number
 }
 
@@ -154,7 +154,7 @@ function stepsOf(key: Key, page: number): number | undefined {
 
 function move(state: TopState, steps: number, view: TopView): TopState {
   if (state.pane !== 'mesh') {
-    // The newest output is at the bottom, and the pane stays there.
+    // The output pane is anchored at the bottom, where the newest output is, so its offset counts upwards.
     const scrolled = state.scrolled + (state.pane === 'output' ? -steps : steps)
     return { ...state, scrolled: Math.max(0, Math.min(scrolled, SCROLLED_MAX)) }
   }
@@ -173,7 +173,7 @@ function type(state: TopState, key: Key): TopState {
   if (key === 'enter') return { ...state, isTyping: false }
   if (key === 'escape') return { ...state, isTyping: false, filter: '' }
   if (key === 'backspace') return { ...state, filter: [...state.filter].slice(0, -1).join('') }
-  // The names of other keys are longer than one character.
+  // Ignores special keys, whose names are longer than one character.
   return [...key].length === 1 ? { ...state, filter: state.filter + key } : state
 }
 

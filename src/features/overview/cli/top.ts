@@ -20,7 +20,7 @@ export function addTop(cli: Cli, program: Command): void {
         const { LiveTop } = await import('./live.ts')
         return new LiveTop(cli, view).run()
       }
-      // Other commands start faster without this code.
+      // Imported lazily, so that other commands start faster.
       const [{ wholePicture }, { hasUnicode }, { readModels, readSchedules }] = await Promise.all([
         import('./picture.ts'),
         import('./spans.ts'),

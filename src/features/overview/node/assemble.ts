@@ -6,7 +6,7 @@ import type { MeshMachineView, MeshTaskView, OverviewPart, OverviewView } from '
 
 /** The latest report of one machine. */
 export interface Report {
-  /** `undefined`: nothing yet. */
+  /** `undefined` until the machine has reported. */
   readonly part: OverviewPart | undefined
   readonly ageMs: number
   readonly silence: MeshMachineView['figures']['silence']
@@ -81,7 +81,7 @@ function tasksOf({ now, told, nodes }: Known): Pick<OverviewView, 'tasks' | 'end
   const reporters = new Set<string>(parts.map(({ nodeId }) => nodeId))
   const guests = parts.flatMap(({ nodeId: node, part, at }) =>
     part.guests
-      // A submitter whose report lacks the task has seen it end.
+      // If the submitter has reported without this task, the task has already ended.
       .filter(({ taskId, submitter }) => !seen.has(taskId) && !reporters.has(submitter))
       .map(({ taskId, leaseId, name, submitter, inStateMs }): MeshTaskView => {
         const since = unixMs(at - inStateMs)

@@ -71,7 +71,7 @@ function toldTask(record: TaskRecord, { waiting, now }: OwnFacts): ToldTask {
   const { taskId, name, work, state, attempt, reason, createdUnixMs, history, outcome } = record
   const turn = waiting.findIndex((one) => one.taskId === taskId)
   const plan = waiting[turn]?.plan
-  // A submitter that was away records the state again when it is back.
+  // Uses the first matching entry, because a submitter records the state again after it has been offline.
   const since = history.find((change) => change.state === state && change.leaseId === attempt?.leaseId)
   return {
     taskId,
@@ -81,7 +81,7 @@ function toldTask(record: TaskRecord, { waiting, now }: OwnFacts): ToldTask {
     leaseId: attempt?.leaseId,
     ...(record.typedOn && { typedOn: record.typedOn }),
     name: name ?? nameOfWork(work),
-    // An error may quote the command.
+    // Errors are omitted, because they may quote the command.
     now: stateText({ ...record, error: undefined, outcome: outcome && { ...outcome, error: undefined } }),
     waits: plan && { ahead: turn, places: placesOf(plan) },
     createdAgoMs: age(createdUnixMs, now),
@@ -89,7 +89,7 @@ function toldTask(record: TaskRecord, { waiting, now }: OwnFacts): ToldTask {
   }
 }
 
-/** The nodes for which waiting helps. Those that lack least come first. */
+/** The nodes that may become eligible for the task, those with the fewest unmet conditions first. */
 const placesOf = ({ verdicts }: PlacementPlan) =>
   verdicts
     .filter(({ eligible, reasons }) => !eligible && reasons.every(canPass))
@@ -100,7 +100,7 @@ const placesOf = ({ verdicts }: PlacementPlan) =>
 /** The wall clock may have been set back. */
 const age = (at: UnixMs, now: UnixMs): number => Math.max(0, Math.round(now - at))
 
-/** Leaves the last tasks out until the others fit. */
+/** Drops tasks from the end of the list until the report fits the size limit. */
 function fitting(part: OverviewPart): OverviewPart {
   const { tasks, moreTasks } = part
   if (tasks.length === 0 || Buffer.byteLength(toJson(part)) <= LIMITS.overviewBytesMax) return part

@@ -14,7 +14,7 @@ const INTERVAL_MS_MAX = 60_000
 interface CpuSample {
   readonly busyMs: number
   readonly totalMs: number
-  /** The load average of the last minute, for each core. */
+  /** The one-minute load average, divided by the number of cores. */
   readonly load: number
 }
 

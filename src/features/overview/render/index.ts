@@ -1,4 +1,4 @@
-/** The sentences that the dashboard shares with `populi top`. They run in a browser, so they use nothing of Node.js. */
+/** Text formatting shared by the dashboard and `populi top`. It also runs in a browser, so it uses no Node.js APIs. */
 
 export { hasEnded, type ListedTask, listedTask, unaskedText } from './listed-task.ts'
 export { type ModelsSummary, modelsSummary } from './models.ts'

@@ -6,7 +6,7 @@ import type { MeshTaskView } from '../spec.ts'
 import { timeSince } from './overview.ts'
 
 export interface ListedTask extends MeshTaskView, Pick<TaskView, 'array' | 'partOf' | 'source'> {
-  /** It is an array, or runs on several machines. */
+  /** Whether the task is an array or a group. */
   readonly hasMembers: boolean
   /** False where `populi retry` is known to refuse. */
   readonly isRepeatable: boolean

@@ -1,4 +1,4 @@
-/** Describes the mesh, its machines and its tasks, in the same words in `populi top` and on the page. */
+/** Describes the mesh, its machines and its tasks, with the same wording for `populi top` and the dashboard. */
 
 import { unreachable } from '../../../base/index.ts'
 import { durationText as duration } from '../../../base/values/index.ts'
@@ -15,7 +15,7 @@ export const counted = (count: number, noun: string): string => `${count} ${noun
 export const isThere = ({ self, status }: MeshMachineView): boolean =>
   self || status === 'alive' || status === 'suspect' || status === 'legacy'
 
-/** The machines and tasks that the filter lets pass, in the order in which they are shown. */
+/** The machines and tasks that match the filter, in display order. */
 export function shown({ machines, tasks, ended }: OverviewView, filter: string) {
   const wanted = filter.toLowerCase()
   const has = (...texts: readonly (string | undefined)[]): boolean =>
@@ -109,7 +109,7 @@ export function machineWork(
 export const timeSince = (atUnixMs: number, nowUnixMs: number): string =>
   duration(Math.max(1, Math.floor((nowUnixMs - atUnixMs) / 1000)) * 1000)
 
-/** Follows the name of the task. */
+/** The status text that is shown after the task's name. */
 export function progress(
   { state, node: known, submitter, waits, sinceUnixMs }: MeshTaskView,
   nowUnixMs: number,
@@ -151,7 +151,7 @@ function turnText(ahead: number): string {
   return `comes after ${ahead} ${ahead === 1 ? 'other' : 'others'}, and `
 }
 
-/** People know the names of their tasks and GPUs, and not the numbers. */
+/** Replaces task ids and GPU uuids with the names that people know. */
 export const named = (text: string, { tasks, machines }: OverviewView): string =>
   text.replace(/\btask (\d+)|\bGPU-[\da-f-]+/g, (number, id: string | undefined) => {
     if (id === undefined) return gpuName(number, machines) ?? number
@@ -159,7 +159,7 @@ export const named = (text: string, { tasks, machines }: OverviewView): string =
     return task === undefined ? number : `"${task.name}"`
   })
 
-/** `undefined` when its machine has several GPUs of that name. */
+/** Returns `undefined` if the GPU's machine has several GPUs with the same name. */
 function gpuName(start: string, machines: OverviewView['machines']): string | undefined {
   const isMeant = ({ uuid }: Gpu): boolean => uuid.startsWith(start)
   const { gpus = [] } = machines.find((machine) => machine.gpus.some(isMeant)) ?? {}
@@ -168,13 +168,13 @@ function gpuName(start: string, machines: OverviewView['machines']): string | un
 }
 
 /**
- * The other machine that is asked to stop a task, which works with version 0.2 too. `undefined`: this node is asked,
- * and finds the worker if the submitter is away.
+ * The remote submitter to send a cancel to, which also works with version 0.2. `undefined`: cancel through this node, which finds the
+ * worker if the submitter is unreachable.
  */
 export const stopsAt = ({ submitter }: MeshTaskView, { machines }: OverviewView): string | undefined =>
   machines.find((one) => one.nodeId === submitter && !one.self && isThere(one))?.nodeId
 
-/** For a task of the overview that this node cannot open. `undefined` if the error has another cause. */
+/** The message for a listed task whose details only its submitter has. Returns `undefined` for other errors. */
 export function elsewhereText(
   { taskId, submitter }: MeshTaskView,
   code: string | undefined,

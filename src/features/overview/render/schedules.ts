@@ -6,11 +6,11 @@ import type { ScheduleRunView, ScheduleView } from '../../schedules/spec.ts'
 
 export interface ScheduleSummary {
   readonly name: string
-  /** Its pattern and zone. */
+  /** The cron pattern and time zone. */
   readonly when: string
   /** Such as `next in 5 h 10 min on attic`. */
   readonly next: string
-  /** Why it does not run as its author meant. */
+  /** Why the schedule does not run as intended. */
   readonly problem: string | undefined
   /** The newest first. */
   readonly runs: readonly RunSummary[]

@@ -14,7 +14,7 @@ import { DIGEST_CHARS } from './rule.ts'
 
 const ANSWER_MS_MAX = 2000
 const ASK_AGAIN_MS = 250
-/** A machine that was away is connected to the others again after this time. */
+/** The time that a machine needs to reconnect to the others after being offline. */
 const RECONNECT_MS = 15_000
 /** Two events that look alike count as one within this time. */
 const ALIKE_MS = 60_000
@@ -22,7 +22,7 @@ const ALIKE_MS = 60_000
 export const claimSchema = z.object({
   key: z.string().max(DIGEST_CHARS),
   isUnique: z.boolean(),
-  /** The name of a machine that is not asked, because it has just fallen silent. It still asks this one, so only one of them wins. */
+  /** A machine that is skipped because it has just stopped responding. It still asks this machine, so only one of the two wins. */
   silent: z.string().nullish(),
 })
 export type Claim = z.infer<typeof claimSchema>
@@ -43,7 +43,7 @@ interface ClaimsInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   /** The other machines that have rules, or may have some. */
   readonly rivals: (except?: Claim['silent']) => readonly PeerId[]
-  /** Alive or suspect. */
+  /** Whether the peer is alive or suspect. */
   readonly mayAnswer: (peer: PeerId) => boolean
   readonly onChanged: () => void
 }
@@ -59,7 +59,7 @@ export class Claims {
     init.rpc.handle(CLAIM, (claim, from) => ({ isGranted: this.grant(from, claim) }))
   }
 
-  /** This machine was away. It may learn of old events before it reaches the machine that has already reported them. */
+  /** Call when this machine is back online. It may learn of old events before it can reach the machine that already reported them. */
   cameBack(): void {
     this.retryUntil = this.init.scheduler.now() + RECONNECT_MS
   }
@@ -73,8 +73,8 @@ export class Claims {
   }
 
   /**
-   * A machine that cannot answer does not object, because two messages are better than none. One failed request does not show that: after
-   * a stall that is too short to count as sleep, the connections come back one after the other.
+   * An unreachable machine counts as granting the claim, because a duplicate message is better than none. Failed requests are retried
+   * first: after a stall too short to count as sleep, connections come back one at a time.
    */
   private async ask(peer: PeerId, claim: Claim): Promise<boolean> {
     const { key, isUnique } = claim

@@ -18,7 +18,7 @@ interface DeedsInit {
   readonly self: string
   readonly logger: Logger
   readonly audit: Pick<Audit, 'record'>
-  /** The calls of the node, which the audit log records under this name. */
+  /** Returns a client for the node's control calls, which the audit log attributes to `who`. */
   readonly controlFor: (who: string) => Pick<CoreClient, 'submit' | 'order' | 'orders'>
   readonly post: (message: Notification) => Promise<void>
   readonly deliver: (channel: Channel, message: Message) => Promise<void>
@@ -29,7 +29,7 @@ export class Deeds {
   /** `failed` counts speech, commands and orders. */
   readonly tally = new Tally([...RULE_OUTCOMES, 'failed'])
   private readonly init: DeedsInit
-  /** Acts follow one another, in the order of the rules' priorities. */
+  /** Actions run one at a time, in the order of the rules' priorities. */
   private acting: Promise<void> = Promise.resolve()
   private speaking: Promise<void> = Promise.resolve()
   private unspoken = 0
@@ -53,7 +53,7 @@ export class Deeds {
     const { key, isUnique } = identityOf(event)
     const id = digestOf(rule.id, key, isUnique ? 0 : event.atUnixMs)
     const message = { id, text: textOf(event), rule: rule.name, event: publicPart(event) }
-    // `lasts` is a part of the key, so that a second rule can remind of a fault later.
+    // `lasts` is part of the key, so that a second rule can send a later reminder about the same fault.
     const claim = {
       key: digestOf(key, rule.lastsMs),
       isUnique,
@@ -72,7 +72,7 @@ export class Deeds {
         .catch((thrown: unknown) => void this.failure(rule.name, thrown))
   }
 
-  /** Channels with the same destination share their claims, whatever their names. Each machine has a desktop of its own. */
+  /** Channels with the same destination share a claim, whatever their names. Desktop channels need none, because each machine has its own. */
   private async post(
     channels: readonly Channel[],
     message: Omit<Notification, 'channel'> & { claim: Claim },
@@ -85,7 +85,7 @@ export class Deeds {
     )
   }
 
-  /** Silence must not suggest that all is well, so the channels of the rule get a last message, or else those of the others. */
+  /** Announces that a rule was muted, so that silence does not suggest that all is well. Uses the rule's channels, or else those of the other rules. */
   private reportFlood({ rule, atUnixMs }: Verdict, { rules, channels }: RuleSet): void {
     const { self, audit } = this.init
     const span = durationText(LIMITS.ruleFloodMuteMs)
@@ -97,7 +97,7 @@ export class Deeds {
     void this.post(used, { message, atUnixMs, claim: { key: `flood ${rule.id}`, isUnique: false } })
   }
 
-  /** Speech follows the text, and is not tried again. */
+  /** Speaks the message after its text has been posted. Speech is not retried. */
   private speak(command: Argv, message: Message & { rule: string }, posted: Promise<void>): void {
     const { audit, deliver } = this.init
     const change = { who: `rule ${message.rule}`, action: 'message.speak', subject: message.text }

@@ -13,7 +13,7 @@ import type { Argv, Channel } from './rule.ts'
 import { ruleEventSchema } from './rule-event.ts'
 
 const TITLE = 'Populi'
-/** With these, a server says that it will never take this message. */
+/** HTTP statuses that reject a message permanently. */
 const FINAL_STATUSES = [400, 413, 422]
 const TOO_SLOW = `it has not finished within ${durationText(LIMITS.noticeSendMsMax)}`
 
@@ -21,7 +21,7 @@ export const messageSchema = z.object({
   /** The same in each attempt, so that a receiver can drop a duplicate. */
   id: z.string(),
   text: z.string(),
-  /** Both are absent in a test message. */
+  /** `rule` and `event` are absent in a test message. */
   rule: absent(z.string()),
   event: absent(ruleEventSchema),
 })
@@ -78,7 +78,7 @@ const APPLE_SCRIPT = ['on run argv', `display notification (item 1 of argv) with
 
 function desktopCommand(text: string): readonly [string, ...string[]] {
   if (isMacos()) return ['osascript', ...APPLE_SCRIPT.flatMap((line) => ['-e', line]), '--', text]
-  // The text is the summary, because desktops read markup in the body.
+  // The text is passed as the summary, because desktops interpret markup in a notification's body.
   return ['notify-send', `--app-name=${TITLE}`, '--', text]
 }
 
@@ -104,7 +104,7 @@ async function post(to: Extract<Channel, { url: string }>, body: object, signal:
     'user-agent': 'populi',
     ...(token !== undefined && { authorization: `Bearer ${token}` }),
   }
-  // The first call of `fetch` loads megabytes of code, which would delay the first message.
+  // `fetch` is avoided because its first call loads megabytes of code, which would delay the first message.
   const answer = await new Promise<IncomingMessage>((resolve, reject) => {
     requestOutside(new URL(url), { method: 'POST', headers, signal }, resolve)
       .on('error', reject)
@@ -122,7 +122,7 @@ async function post(to: Extract<Channel, { url: string }>, body: object, signal:
   throw new CodedError(FINAL_STATUSES.includes(status) ? 'notify.refused' : 'notify.failed', { channel, why })
 }
 
-/** Reads beyond what is shown, so that no secret is cut in two. A web page explains nothing. */
+/** Reads more of the body than is shown, so that truncation cannot hide a secret from redaction. HTML pages are dropped as unhelpful. */
 async function beginningOf(answer: IncomingMessage): Promise<string> {
   let text = ''
   try {
@@ -131,12 +131,12 @@ async function beginningOf(answer: IncomingMessage): Promise<string> {
       if (text.length > 20 * LIMITS.noticeRefusalCharsMax) break
     }
   } catch {
-    // The status is reason enough.
+    // Without the body, the HTTP status still explains the failure.
   }
   return /^\s*</.test(text) ? '' : text
 }
 
-/** A server may repeat any part of the address, and for Discord a part of the path is the secret. */
+/** Redacts secrets from a response. A server may echo any part of the URL, and Discord's secret is in the path. */
 function withoutSecrets(text: string, to: Extract<Channel, { url: string }>): string {
   const { username, password, pathname, searchParams } = new URL(to.url)
   const login = [username, password].map((part) =>
@@ -212,6 +212,6 @@ function killGroup(pid: number | undefined): void {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL')
   } catch {
-    // The group has ended by itself.
+    // The process group has already exited.
   }
 }

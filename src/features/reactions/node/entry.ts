@@ -92,7 +92,7 @@ export class Entry {
   }
 }
 
-/** The parser does not tell where a value is, so this looks for the header of the table and for the key below it. */
+/** The TOML parser reports no positions, so this searches the text for the table header and for the key below it. */
 function placeOf({ path, text }: TomlFile, name: string, index: number, key: string | undefined): string {
   const lines = text.split('\n')
   const header = new RegExp(String.raw`^\s*\[+\s*${name}\s*\]`)

@@ -1,5 +1,5 @@
 /**
- * Decides which rules fire. It takes events and the time, and returns verdicts; it has no clock and does nothing. So the same code
+ * Decides which rules fire. It takes events and the time, and returns verdicts, with no clock and no side effects. So the same code
  * serves the running node and `populi reactions test`.
  */
 
@@ -24,12 +24,12 @@ import {
 } from './rule-event.ts'
 
 const MINUTE_MS = 60_000
-/** A machine that was away has found the others again after this time. */
+/** Time for a machine to reconnect to its peers after it was asleep, stopped or offline. */
 const SETTLE_MS = MINUTE_MS
 
 /**
- * `flood`: this firing was one too many, and has muted its rule. `brief`: the fault ended before `lasts`. `member`: the end
- * of the array is reported instead.
+ * `flood`: this firing exceeded the rate limit and muted its rule. `brief`: the fault ended before `lasts`. `member`: the task is an
+ * array member, and the end of the whole array is reported instead.
  */
 export const RULE_OUTCOMES = [
   'fired',
@@ -53,7 +53,7 @@ export interface Verdict {
 interface Surroundings {
   readonly self: string
   isLaptop(node: string): boolean
-  /** No other machine is alive, as this one sees it. */
+  /** Whether this machine sees no other machine as alive. */
   isAlone(): boolean
 }
 
@@ -86,9 +86,9 @@ export class Judge {
   private readonly cooldowns: Map<string, number>
   /** Faults for which a rule has fired, and that have not ended. */
   private readonly told: Map<string, number>
-  /** Relayed events, which can come twice: both its worker and its submitter may report the end of a task. */
+  /** Deduplicates relayed events: both the worker and the submitter may report the end of a task. */
   private readonly seen: Map<string, number>
-  /** Until when each rule is muted that has fired too often. */
+  /** For each rule that exceeded its rate limit, the time until which it is muted. */
   private readonly floods: Map<string, number>
   /** The firings of each rule in the last minute. */
   private readonly firings = new Map<string, readonly number[]>()
@@ -116,7 +116,7 @@ export class Judge {
     }
   }
 
-  /** When `tick` has something to do. */
+  /** When `tick` must next be called. */
   get dueUnixMs(): number | undefined {
     if (this.waits.size === 0) return undefined
     return Math.min(...[...this.waits.values()].map(({ dueUnixMs }) => dueUnixMs))
@@ -166,7 +166,7 @@ export class Judge {
     return verdicts
   }
 
-  /** A laptop that sees no other machine has probably left the house. It judges losses when it has been back for a while. */
+  /** A laptop that sees no other machine has probably left the network, so its connectivity faults wait until it has been back for a while. */
   private holds(wait: Wait, now: number): boolean {
     const { around } = this
     const isCutOff = isLoss(wait.news.type) && around.isLaptop(around.self) && around.isAlone()
@@ -176,11 +176,11 @@ export class Judge {
     return true
   }
 
-  /** This node has seen nothing for a while, so it cannot know yet whether faults have lasted. */
+  /** Postpones pending faults after a sleep or restart: this node has missed events, so it cannot know yet whether the faults persist. */
   private cameBack({ type }: RuleEvent, now: number): void {
     if (type === 'node:slept') this.settledUnixMs = now + SETTLE_MS
     for (const [key, wait] of this.waits) {
-      // After a start, only members report that their fault has ended.
+      // After a restart, only `member:*` faults still get an event that ends them.
       if (type === 'node:started' && !wait.news.type.startsWith('member:')) this.waits.delete(key)
       wait.dueUnixMs = Math.max(wait.dueUnixMs, now + SETTLE_MS)
     }
@@ -194,14 +194,14 @@ export class Judge {
     })
   }
 
-  /** @returns `undefined` when the rule does not match, or waits. */
+  /** @returns `undefined` when the rule does not match, or its firing is deferred. */
   private consider(rule: Rule, event: RuleEvent, now: number): Verdict['outcome'] | undefined {
     const faults = faultsEndedBy(rule, event)
     const wasTold = faults.filter((key) => this.told.delete(key)).length > 0
     if (!rule.on.some((type) => type === event.type)) return undefined
     if (RECOVERIES.includes(event.type)) {
       if (faults.length > 0) return wasTold ? this.fire(rule, event, now) : undefined
-      // A node finds everything anew after its own start or sleep.
+      // A node rediscovers its peers after its own start or sleep, which is not a recovery.
       if (event.detail['was'] === 'unseen' || now < this.settledUnixMs) return undefined
     }
     if (!matches(rule, event) || this.isRepeated(rule, event, now)) return undefined
@@ -263,7 +263,7 @@ export class Judge {
   }
 }
 
-/** A rule that acts, or that asks for machines, reasons or single members, needs each member. */
+/** Whether the array's end event replaces that of an array member. Not for rules that act, or that filter by machine, reason or array member. */
 function isToldByItsArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: RuleEvent): boolean {
   if (detail['arrayIndex'] === undefined || !TASK_ENDS.includes(type) || type === 'task:fallback')
     return false

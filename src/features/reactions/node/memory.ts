@@ -11,7 +11,7 @@ export function remember<Value>(map: Map<string, Value>, key: string, value: Val
   if (map.size > LIMITS.ruleMemoryMax && oldest !== undefined) map.delete(oldest)
 }
 
-/** Outcomes of rules or channels, by their names. */
+/** Counts outcomes per rule or channel name. */
 export class Tally<Outcome extends string> {
   private readonly counts = new Map<string, number>()
   private readonly outcomes: readonly Outcome[]
@@ -25,7 +25,7 @@ export class Tally<Outcome extends string> {
     remember(this.counts, key, (this.counts.get(key) ?? 0) + 1)
   }
 
-  /** With zeros, because Prometheus cannot see the first increase of a series that it did not know. */
+  /** Includes zero counts, because Prometheus misses the first increase of a series that it has not seen before. */
   of(name: string): Readonly<Record<string, number>> {
     return Object.fromEntries(this.outcomes.map((one) => [one, this.counts.get(`${one} ${name}`) ?? 0]))
   }

@@ -1,4 +1,4 @@
-/** Messages that wait for their channels. Each channel delivers in order and tries again by itself, so a broken one delays no other. */
+/** The queue of outgoing messages. Each channel delivers in order and retries independently, so a broken channel delays no other. */
 
 import { z } from 'zod'
 import { type Clock, type CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
@@ -11,10 +11,10 @@ import type { Channel } from './rule.ts'
 
 const PAUSE_MS_MIN = 1000
 const PAUSE_MS_MAX = 60_000
-/** An older message says how old it is. */
+/** A message older than this gets its age appended to its text. */
 const FRESH_MS = 60_000
 
-/** `elsewhere`: another machine sends it. `failed` counts attempts. */
+/** `elsewhere`: another machine sends the message. `failed` is counted once per attempt. */
 export const MESSAGE_OUTCOMES = ['sent', 'elsewhere', 'failed', 'dropped'] as const
 type MessageOutcome = (typeof MESSAGE_OUTCOMES)[number]
 
@@ -22,7 +22,7 @@ export const notificationSchema = z.object({
   channel: z.string(),
   message: messageSchema,
   atUnixMs: z.number(),
-  /** Absent when this machine sends the message, whatever the others do. */
+  /** Absent when this machine sends the message without coordinating with other machines. */
   claim: absent(claimSchema),
 })
 export type Notification = z.infer<typeof notificationSchema>
@@ -54,7 +54,7 @@ export class Outbox {
     this.letters = saved
   }
 
-  /** Why the last attempt has failed, for each channel where it has. */
+  /** The error of each channel whose last attempt failed. */
   get problems(): readonly CodedError[] {
     return [...this.lanes.values()].flatMap(({ problem }) => problem ?? [])
   }
@@ -63,7 +63,7 @@ export class Outbox {
     return this.letters.filter(({ channel }) => channel === name)
   }
 
-  /** Tries all waiting messages at once, because their channels may have been corrected. */
+  /** Sets the channels and retries all queued messages immediately, because the configuration may have been corrected. */
   use(channels: readonly Channel[]): void {
     this.channels = channels
     for (const [name, lane] of this.lanes) {
@@ -73,7 +73,7 @@ export class Outbox {
     for (const name of new Set(this.letters.map(({ channel }) => channel))) void this.send(name)
   }
 
-  /** Resolves when the message has left, or its channel has failed once. */
+  /** Resolves when the message has left the outbox, or its channel has failed once. */
   post(message: Notification): Promise<void> {
     this.letters = [...this.letters, message]
     if (this.letters.length > LIMITS.noticesWaitingMax) {

@@ -1,4 +1,4 @@
-/** Connects the rules of a running node with its events, its timers and its disk. Without rules it only relays events to machines that have some. */
+/** Connects the rules of a running node with its events, timers and disk. A node without rules only relays events to machines with rules. */
 
 import {
   type Clock,
@@ -33,9 +33,9 @@ import { type Channel, NO_RULES, type RuleSet } from './rule.ts'
 import { isFault, type RuleEvent } from './rule-event.ts'
 import { SavedState } from './saved-state.ts'
 
-/** Timers do not follow the wall clock, so a long wait is made of short ones. */
+/** Timers do not follow the wall clock, so a long wait is split into short timers. */
 const TIMER_MS_MAX = 60_000
-/** A node that stops gives its messages this time to leave. The rest leaves after the next start. */
+/** How long a stopping node waits for queued messages to be sent. The rest are sent after the next start. */
 const FLUSH_TIMEOUT_MS = 2000
 
 export interface ReactionsInit {
@@ -95,7 +95,7 @@ export class Reactions {
       {
         ...parts,
         self: init.identity.peerId,
-        // A node that has just started does not know the records of the others yet.
+        // Peers without a record count too, because a node that has just started has not received their records yet.
         rivals: (except) =>
           this.trusted().flatMap(({ peer, nodeId, record }) =>
             nodeId !== except && (record === undefined || record.rules) ? [peer] : [],
@@ -156,7 +156,7 @@ export class Reactions {
   /** Call this when the node can act. The rules catch up on what has happened during its start. */
   start(): void {
     this.isRunning = true
-    // Messages stay on disk while a mistake in the file keeps the rules from being read.
+    // Queued messages stay on disk while an error in `populi.toml` prevents the rules from loading.
     if (this.set === NO_RULES) return
     const during = { kinds: [], node: undefined, sinceUnixMs: this.sinceUnixMs, limit: LIMITS.eventsKept }
     this.outbox.use(this.set.channels)
@@ -184,7 +184,7 @@ export class Reactions {
   readonly deliver = (channel: Channel, message: Message): Promise<void> =>
     deliver(channel, message, this.stopping.signal)
 
-  /** Another machine that the mesh may wake comes and goes like one. */
+  /** A peer that the mesh may wake counts as a laptop, because it also goes offline routinely. */
   readonly isLaptop = (node: string): boolean =>
     node === this.init.identity.nodeId
       ? this.init.isLaptop
@@ -198,7 +198,7 @@ export class Reactions {
   /** The other machines that have rules. */
   readonly subscribers = (): readonly MemberView[] => this.trusted().filter(({ record }) => record?.rules)
 
-  /** A rented worker learns no names of other tasks, and cannot keep a message from being sent. */
+  /** Excludes the `worker` role, so that a rented machine cannot learn the names of other tasks or suppress a message. */
   private trusted(): readonly MemberView[] {
     return this.init
       .members()

@@ -1,4 +1,4 @@
-/** Reads the tables `[[notify]]`. No error repeats an address, a topic or a token. */
+/** Reads the `[[notify]]` tables. Error messages never include a URL, topic or token. */
 import { homedir } from 'node:os'
 import { dirname, resolve } from 'node:path'
 import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
@@ -51,13 +51,13 @@ function channelOf(entry: Entry, folder: string): Channel {
   if (type === 'webhook') return { name, type, url: url.href, token }
   const named = fromFile(entry, 'topic', TOPIC, folder) ?? entry.optional('topic', TOPIC)
   if (named !== undefined) return { name, type, url: url.href, token, topic: named }
-  // The apps of ntfy show the address with the topic at its end.
+  // The ntfy apps show the URL with the topic as its last segment, so that form is accepted.
   const [, server = '', topic] = /^(.*\/)([\w-]{1,64})\/?$/.exec(url.pathname) ?? []
   url.pathname = server
   return { name, type, url: url.href, token, topic: topic ?? entry.required('topic', TOPIC) }
 }
 
-/** The value of `key` from the file that `keyFile` names. */
+/** Reads the value of `key` from the file named by `<key>File`, such as `tokenFile`. */
 function fromFile(entry: Entry, key: string, kind: ValueKind<string>, folder: string): string | undefined {
   const fileKey = `${key}File`
   const named = entry.optional(fileKey, textKind('the path of a file'))

@@ -39,7 +39,7 @@ const PRIORITY_MAX = 1000
 /** Keys that apply to some events only. */
 const NEEDS = { task: [...TASK_ENDS, ...SCHEDULE_ENDS], ranLongerThan: TASK_ENDS, lasts: Object.keys(FAULTS) }
 
-/** Rules write into the audit log, so they do not read it. They end before the node has stopped. */
+/** Excludes audit events (`control:*`), because rules produce them, and `node:stopped`, because the rules stop before it is recorded. */
 const TYPES = (Object.keys(EVENT_TYPES) as EventType[]).filter(
   (type) => !type.startsWith('control:') && type !== 'node:stopped',
 )
@@ -119,7 +119,7 @@ const ordersOf = (entry: Entry): readonly Act[] =>
 
 const RUN_RESULTS = ['completed', 'failed', 'cancelled', 'missed']
 
-/** A rule with a mistyped reason would never fire. This is no error, because a newer machine may know more reasons. */
+/** Warns about unknown reasons, since a mistyped one never matches. Not an error, because a newer node may know more reasons. */
 export function unknownReasons({ name, on: types, reasons }: Rule): readonly string[] {
   const isAboutTasks = types.some((type) => TASK_ENDS.includes(type) || type === 'gpu:withheld')
   const isAboutRuns = types.some((type) => SCHEDULE_ENDS.includes(type))

@@ -1,6 +1,6 @@
 /**
- * Passes events that only this machine records to the machines whose rules want them. Their records say what they want, so a mesh
- * without rules sends nothing.
+ * Relays events that only this machine records to the machines whose rules subscribe to them. Subscriptions are published in node
+ * records, so a mesh without rules sends nothing.
  */
 
 import { z } from 'zod'
@@ -21,10 +21,10 @@ import { ALL } from '../../../node/roles/index.ts'
 import type { Rule } from './rule.ts'
 import { FAULTS, RELAYED, type RuleEvent, ruleEventSchema, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
 
-/** A submitter that is there has taken a result after this time. It reports the end itself, because only it knows the task's name. */
+/** A connected submitter fetches a result within this time. It then reports the task's end itself, because only it knows the task's name. */
 const SUBMITTER_MS = 400
 const AGAIN_MS = 5000
-/** The details that leave a machine. The others may quote a command, or name a program of the machine's owner. */
+/** The event details that may leave this machine. Other details may quote a command, or name a program of the machine's owner. */
 const PUBLIC_DETAILS = [
   'taskId',
   'leaseId',
@@ -38,7 +38,7 @@ const PUBLIC_DETAILS = [
   'members',
   'incomplete',
 ]
-/** Why a schedule was missed is said in the words of placement, which quote nothing. */
+/** `why` is safe to share: the reason for a missed run comes from placement, whose messages quote no command. */
 const SCHEDULE_DETAILS = [
   'schedule',
   'run',
@@ -52,7 +52,7 @@ const SCHEDULE_DETAILS = [
   'why',
 ]
 
-/** Ends of an execution that also end its task, with the reason that the submitter will give. */
+/** Causes of an execution's end that are final for the task, mapped to the reason that the submitter will report. */
 const FINAL_CAUSES = new Map<string | undefined, Reason | undefined>([
   ['exited', undefined],
   ['timeout', 'timed_out'],
@@ -81,7 +81,7 @@ interface RelayInit {
   readonly hear: (event: RuleEvent) => void
 }
 
-/** The relayed events that `rules` need, each with the time that a task must have run. */
+/** The relayed event types that `rules` need, each with the minimum run time of a task in ms. */
 export function subscriptionsOf(rules: readonly Rule[]): Subscriptions {
   const subscriptions = RELAYED.flatMap((type) => {
     const times = rules
@@ -95,7 +95,7 @@ export function subscriptionsOf(rules: readonly Rule[]): Subscriptions {
 const isSubscribed = (subscriptions: Subscriptions | undefined, { type, detail }: RuleEvent): boolean =>
   Number(detail['ranMs'] ?? 0) >= (subscriptions?.[type] ?? Number.POSITIVE_INFINITY)
 
-/** The event as messages and other machines get it. */
+/** The event without its private details and with long texts truncated, for messages and other machines. */
 export function publicPart({ sequence, atUnixMs, type, node, reason, detail }: RuleEvent): RuleEvent {
   const cut = <Value>(value: Value): Value =>
     typeof value === 'string' ? (value.slice(0, LIMITS.eventTextCharsMax).toWellFormed() as Value) : value
@@ -117,7 +117,7 @@ export class Relay {
     init.rpc.handle(RELAY_EVENT, (told, from) => this.receive(from, told))
   }
 
-  /** Takes each event that this node records. */
+  /** Called for each event that this node records. */
   pass(event: RuleEvent): void {
     if (event.type === 'task:ended') this.standIn(event)
     else if (RELAYED.includes(event.type)) for (const peer of this.wanting(event)) this.enqueue(peer, event)
@@ -129,7 +129,7 @@ export class Relay {
       .flatMap(({ peer, record }) => (isSubscribed(record?.rules?.hear, event) ? [peer] : []))
   }
 
-  /** The worker reports the end of a task whose submitter is away, such as a closed laptop. */
+  /** The worker reports the end of a task whose submitter is offline, such as a closed laptop. */
   private standIn(event: RuleEvent): void {
     const { self, scheduler, ownSubscriptions, isUnfetched, hear } = this.init
     if (event.node === self || !FINAL_CAUSES.has(event.reason)) return

@@ -39,9 +39,9 @@ interface RuleControlInit extends ReactionsInit {
   readonly features: readonly SettingsOwner[]
   readonly role: Role
   readonly config: Reloaded
-  /** Puts changed networks and addresses in force. */
+  /** Applies changed network and address settings. */
   readonly networks: { apply(): Promise<void> }
-  /** Loads the configuration as at the start. */
+  /** Loads the configuration in the same way as at startup. */
   readonly readConfig: () => Reloaded
 }
 
@@ -106,7 +106,7 @@ export class RuleControl {
     return { rules: rules.length, events: past.length, matches }
   }
 
-  /** Why the owner may hear nothing. `populi status` and the overview show these sentences. */
+  /** Reasons why notifications may not reach the owner. `populi status` and the overview show them. */
   warnings(): readonly string[] {
     const { identity, clock } = this.init
     const { mutedUntil, outbox, set, subscribers } = this.reactions
@@ -164,7 +164,7 @@ export class RuleControl {
     }
   }
 
-  /** @returns notices about changed settings, which a running node does not take up. */
+  /** @returns notices about changed settings that a reload cannot apply. */
   private reload(): readonly string[] {
     const { role, config, refreshRecord } = this.init
     const { file, settings } = this.read()
@@ -191,7 +191,10 @@ export class RuleControl {
       )
   }
 
-  /** Another machine with the same rule would notify instead of this one, so all are muted. @returns notices about those that were not reached. */
+  /**
+   * Mutes all machines, because another machine with the same rule would otherwise notify instead.
+   * @returns notices about the machines that were not reached.
+   */
   private async mute(forMs: number): Promise<readonly string[]> {
     await this.reactions.mute(forMs)
     const asked = this.reactions.subscribers().map(({ peer, nodeId }) =>
@@ -217,7 +220,7 @@ export class RuleControl {
     await this.reactions.deliver(present(channels[names.indexOf(name)], 'the chosen channel'), message)
   }
 
-  /** Such a name is no error, because the machine may join later. */
+  /** Warns about rules that name an unknown machine. Not an error, because the machine may join later. */
   private unknownMachines(): readonly string[] {
     const members = this.init.members()
     return this.reactions.set.rules.flatMap(({ name, nodes, acts }) =>

@@ -4,16 +4,16 @@ import { z } from 'zod'
 import type { EventType } from '../../../base/index.ts'
 import { eventSchema, optional } from '../../../node/control/index.ts'
 
-/** An event of this machine or of another one, with a time of this machine's clock. */
+/** A local or relayed event, timestamped by this machine's clock. */
 export const ruleEventSchema = eventSchema.omit({ kind: true }).extend({
-  /** A machine that is no admin has reported it about another machine. No order is given because of it. */
+  /** Set if a non-admin machine reported the event about another machine. Such an event triggers no drain or quarantine order. */
   isHearsay: optional(z.boolean()),
 })
 export type RuleEvent = z.infer<typeof ruleEventSchema>
 
 const BACK: readonly EventType[] = ['member:alive', 'member:joined', 'member:removed']
 
-/** Events that begin a fault, and those that end it. */
+/** Maps each event type that begins a fault to the types that end the fault. */
 export const FAULTS: Readonly<Record<string, readonly string[]>> = {
   'member:suspect': [...BACK, 'member:left'],
   'member:dead': [...BACK, 'member:left'],
@@ -37,7 +37,7 @@ export const RECOVERIES: readonly string[] = [
   'gpu:released',
 ] satisfies EventType[]
 
-/** Events that tell the name of a task and how long it ran. */
+/** Events that carry the name of a task and its run time. */
 export const TASK_ENDS: readonly string[] = [
   'task:completed',
   'task:failed',
@@ -55,17 +55,17 @@ export const RELAYED: readonly string[] = [...TASK_ENDS, ...SCHEDULE_ENDS, 'gpu:
 
 export const isFault = (type: string): boolean => Object.hasOwn(FAULTS, type)
 
-/** A fault that a machine also sees when it is itself asleep or without a network. */
+/** A connectivity fault, which a machine also observes when it is itself asleep or offline. */
 export const isLoss = (type: string): boolean => isFault(type) && type !== 'gpu:withheld'
 
-/** The machine, with the GPU or the name of the task. Cooldowns and faults are kept for each subject. */
+/** What the event is about: the machine, plus the GPU or task name. Cooldowns and faults are tracked per subject. */
 export function subjectOf({ type, node, reason, detail }: RuleEvent): string {
-  // The success of a schedule must not hide its failure.
+  // The result is part of the subject, so that the cooldown of a successful run cannot hide a failed run.
   if (SCHEDULE_ENDS.includes(type)) return `${detail['schedule']} ${reason}`
   return type.startsWith('authority:') ? '' : `${node ?? ''}/${detail['uuid'] ?? detail['name'] ?? ''}`
 }
 
-/** The same on every machine that learns of the event. Unless `isUnique`, a later event can have the same key. */
+/** A key for the event that is the same on every machine. Unless `isUnique`, a later event can have the same key. */
 export function identityOf(event: RuleEvent): { readonly key: string; readonly isUnique: boolean } {
   const { type, node, reason, detail, sequence } = event
   const { taskId, leaseId, incarnation, uuid, on } = detail
@@ -81,7 +81,7 @@ const ORDER_BY_RULE = 'by rule: '
 /** The reason of an order carries the rules that led to it, so that every machine knows them. */
 export const orderReasonOf = (causes: readonly string[]): string => ORDER_BY_RULE + causes.join(' ')
 
-/** The rules that led to the event, the first one first. */
+/** The chain of rules that caused the event, earliest first. */
 export function causesOf({ detail: { causedBy, why = '' } }: RuleEvent): readonly string[] {
   if (causedBy !== undefined) return String(causedBy).split(' ')
   return String(why).startsWith(ORDER_BY_RULE) ? String(why).slice(ORDER_BY_RULE.length).split(' ') : []

@@ -23,7 +23,7 @@ export type Act =
   | { readonly type: 'drain' | 'quarantine'; readonly node: string | undefined }
 
 export interface Rule {
-  /** A digest of the rule without its name. Cooldowns are kept under it, so that they survive a new order of the rules. */
+  /** A digest of the rule without its name. Cooldowns are keyed by it, so that they survive reordering the rules. */
   readonly id: string
   readonly name: string
   readonly on: readonly EventType[]

@@ -9,7 +9,7 @@ import { judgeStateSchema } from './judge.ts'
 import { notificationSchema } from './outbox.ts'
 
 const KEY = 'reactions'
-/** Changes that can come with every task are written together after this time. */
+/** Frequent changes, which every task can cause, are batched and written after this delay. */
 const LATER_MS = 2000
 
 const stateSchema = z.object({
@@ -47,7 +47,7 @@ export class SavedState {
     }
   }
 
-  /** Resolves when the state is on disk. Never rejects, because messages can leave without the disk. */
+  /** Resolves when the state is on disk. Never rejects, because messages can be sent even if the write fails. */
   save(): Promise<void> {
     if (this.isQueued || this.isClosed) return this.written
     const { meta, current, logger } = this.init

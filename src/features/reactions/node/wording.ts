@@ -1,10 +1,10 @@
-/** Events and rules in words for people. */
+/** Human-readable descriptions of events and rules. */
 import { EVENT_TYPES, type EventType, REASONS, type Reason } from '../../../base/index.ts'
 import { durationText } from '../../../base/values/index.ts'
 import type { Rule } from './rule.ts'
 import { type RuleEvent, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
 
-/** One line that can also be spoken. Error messages are left out, because they may quote a command. */
+/** One line that also suits text-to-speech. Error messages are left out, because they may quote a command. */
 export const textOf = (event: RuleEvent): string => `${sentenceOf(event)}.`.replace(/\p{Cc}+/gu, ' ')
 
 function sentenceOf(event: RuleEvent): string {
@@ -29,7 +29,7 @@ function sentenceOf(event: RuleEvent): string {
   return `${node} ${phrase.replace(/;.*`.*|, at most `.*/, '')}${about}${type === 'gpu:released' ? '' : because(reason)}`
 }
 
-/** The details that say what an event is about, each with the word before it. */
+/** The details that identify an event's subject, each with its label. */
 const SUBJECTS: Readonly<Record<string, string>> = {
   taskId: 'task',
   leaseId: 'lease',

@@ -36,7 +36,7 @@ export class DrillNode {
   readonly nodeId: string
   readonly dataDir: string
   readonly client: CoreClient & Client<typeof OVERVIEW_CALLS>
-  /** The token of its HTTP interface. Tasks get it as a variable, and it must appear in no log. */
+  /** The token of the node's HTTP interface. Tasks get it as an environment variable, and it must not appear in any log. */
   readonly secret: string
   log = ''
   private url = ''
@@ -72,7 +72,7 @@ export class DrillNode {
     this.url = (await this.client.status()).facadeUrls[0] ?? ''
   }
 
-  /** Its guardian then ends the commands that still run. */
+  /** Kills the node. Its guardian process then terminates the commands that still run. */
   async kill(): Promise<void> {
     const { child } = this
     if (child?.kill('SIGKILL') === true) await once(child, 'exit')
@@ -82,7 +82,7 @@ export class DrillNode {
     await this.client.switches({ change: { name, on } })
   }
 
-  /** A command for this node, which another one submits. */
+  /** Builds a request that runs `argv` on this node, for the other node to submit. */
   command(...argv: readonly string[]): RunRequest {
     const env = { DRILL_TOKEN: this.secret }
     return { argv, on: this.nodeId, cwd: '/', env, timeoutMs: TIMEOUT_MS, demand: { noWait: true } }
@@ -113,7 +113,7 @@ export class DrillNode {
     return { ok: response.ok, text: await response.text() }
   }
 
-  /** The network counts these bytes where it writes and reads them, below all switches. @param protocol absent: all. */
+  /** Bytes counted at the transport layer, below all switches. @param protocol if absent, all protocols are summed. */
   async bytes(direction: 'sent' | 'received', protocol?: string): Promise<number> {
     const labels = [`direction="${direction}"`, ...(protocol === undefined ? [] : [`protocol="${protocol}"`])]
     return (await this.http('/metrics')).text

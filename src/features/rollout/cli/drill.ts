@@ -79,7 +79,7 @@ async function tried({ deps, io }: Cli, pair: Pair): Promise<DrillView> {
   return { version: deps.version, atUnixMs: io.now(), trials, cancelsMs }
 }
 
-/** Root must leave no file in the folder of another account. @returns whether there is a folder for the result. */
+/** Saves the result only if this account owns the data directory, so that root leaves no file in another account's folder. @returns whether it was saved. */
 async function keep({ dataDir, io }: Cli, view: DrillView): Promise<boolean> {
   const folder = await stat(dataDir).catch(() => undefined)
   if (folder === undefined || folder.uid !== (io.account ?? folder.uid)) return false

@@ -144,7 +144,7 @@ const wishOf = ({ session = [], share, channel = [] }: StepOptions): CanaryWish 
   channels: channel,
 })
 
-/** The argument is accepted because users who have typed `check remote` name the feature in the other commands too. */
+/** The argument is accepted because users who ran `check remote` tend to name the feature in the other commands too. */
 const withFeatureArgument = (command: Command): Command =>
   command.argument(
     '[feature]',

@@ -1,7 +1,6 @@
 /**
- * The trials of the drill. A switch trial does the same thing with the switch on and off. Every meter must count something
- * the first time, because a broken meter would otherwise pass, and nothing the second time. The other trials provoke
- * faults that a calm week does not show.
+ * The trials of the drill. A switch trial runs the same action with the switch on and then off. Every counter must be nonzero while it is
+ * on, or a broken counter would pass, and zero while it is off. The other trials inject faults that normal operation rarely shows.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -20,7 +19,7 @@ const LISTEN_MS = 2500
 /** Messages in flight have arrived after this time. */
 const SETTLE_MS = 500
 
-/** The count of each meter, by name. */
+/** Counter values by name. */
 type Counts = Readonly<Record<string, number>>
 
 const countsText = (counts: Counts): string =>
@@ -45,7 +44,7 @@ async function whileOff(node: DrillNode, name: SwitchName, count: () => Promise<
 const trial = async (node: DrillNode, name: SwitchName, count: () => Promise<Counts>): Promise<TrialView> =>
   judged(name, await count(), await whileOff(node, name, count))
 
-/** Counts at both ends what goes from one node to the other during `action`. */
+/** Counts the bytes that one node sends and the other receives during `action`. */
 async function traffic(
   [from, to]: readonly [DrillNode, DrillNode],
   protocol: string | undefined,
@@ -63,7 +62,7 @@ async function traffic(
 function taskTraffic({ submitter, worker }: Pair): Promise<Counts> {
   return traffic([submitter, worker], 'task', async () => {
     const { state } = await submitter.finish(worker.command('true'))
-    // The result is acknowledged after the end of the task, and belongs to this count.
+    // The result is acknowledged after the task ends, and that message must be counted too.
     await until('all messages of a task have arrived', async () => {
       const sent = await submitter.bytes('sent', 'task')
       await sleep(SETTLE_MS)
@@ -75,12 +74,12 @@ function taskTraffic({ submitter, worker }: Pair): Promise<Counts> {
   })
 }
 
-/** The switch must hold at either end alone. */
+/** Turning the switch off on either node alone must stop remote work. */
 async function remote(pair: Pair): Promise<TrialView> {
   const { submitter, worker } = pair
   const on = await taskTraffic(pair)
   const off = await whileOff(submitter, 'remote', () => taskTraffic(pair))
-  // The submitter may not have heard of the worker's switch yet, so an offer may be sent. It must not run.
+  // The submitter may not know yet that the worker's switch is off, and may still send an offer. The task must not run.
   const { tasks = 0 } = await whileOff(worker, 'remote', () => taskTraffic(pair))
   await submitter.untilCanUse(worker)
   return judged('remote', on, { ...off, tasks: tasks + (off['tasks'] ?? 0) })
@@ -119,7 +118,7 @@ async function mesh({ submitter, worker }: Pair): Promise<TrialView> {
   const result = await trial(worker, 'mesh', async () => {
     await sleep(SETTLE_MS)
     return traffic([worker, submitter], undefined, async () => {
-      // The overview makes the worker ask the other node, if it can.
+      // Requesting the overview makes the worker try to contact the other node.
       await Promise.all([worker.client.overview(), sleep(LISTEN_MS)])
       return { 'open ports': Number(await isOpen(port)) }
     })
@@ -152,7 +151,7 @@ const result = (name: TrialView['name'], passed: boolean, counts: Counts): Trial
   seen: countsText(counts),
 })
 
-/** A machine that has only joined runs nothing for others, and listens on loopback alone. */
+/** Checks that a newly joined machine runs no remote tasks, and listens only on loopback. */
 export async function defaults(pair: Pair): Promise<TrialView> {
   const { peerAddresses, facadeUrls } = await pair.worker.client.status()
   const beyond = [...peerAddresses, ...facadeUrls].filter((address) => !address.includes('/127.0.0.1'))
@@ -160,7 +159,7 @@ export async function defaults(pair: Pair): Promise<TrialView> {
   return result('defaults', isNothing(counts), counts)
 }
 
-/** The times are judged by `populi rollout check`, so that a busy machine does not fail the drill. */
+/** Only measures cancel latencies. `populi rollout check` evaluates them, so that a busy machine does not fail the drill. */
 export async function cancels({
   submitter,
   worker,
@@ -196,7 +195,7 @@ async function telemetryOf(node: DrillNode): Promise<readonly string[]> {
   return [node.log, events.join('\n'), (await node.http('/metrics')).text]
 }
 
-/** The first run leaves its process id and waits. The second one fails if that process is still alive. */
+/** The first run writes its process id to a file and waits. The second run fails if that process is still alive. */
 const ONE_OWNER = `if [ -e "$0" ]; then ${failsIfAlive('$(cat "$0")')}; else echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 60; fi`
 
 /** Kills the worker during a task, which must then run locally and have one result. */

@@ -7,7 +7,7 @@ import { type Canary, type CanaryWish, TASK_CHANNELS } from '../spec.ts'
 const ALL = 100
 const USUAL_SHARES = [10, 50, ALL]
 
-/** The smallest share that contains a session. It is the same on every machine, and a larger share never drops a session. */
+/** The smallest canary percentage that includes the session. It is the same on every machine, and raising the percentage never drops a session. */
 export const fromShare = (session: string): number =>
   (createHash('sha256').update(`remote/${session}`).digest().readUInt32BE() % ALL) + 1
 
@@ -22,14 +22,14 @@ export const hasTask = (
 const isEmpty = ({ sessions, share, channels }: CanaryWish): boolean =>
   sessions.length + channels.length === 0 && share === undefined
 
-/** A channel alone means all its sessions. @throws CodedError `rollout.no_canary` */
+/** If only channels are given, the stage includes all their sessions. @throws CodedError `rollout.no_canary` */
 export function firstCanary(wish: CanaryWish): Canary {
   if (isEmpty(wish)) throw new CodedError('rollout.no_canary')
   const channels = wish.channels.length === 0 ? TASK_CHANNELS : []
   return widened({ sessions: [], share: wish.sessions.length === 0 ? ALL : 0, channels }, wish)
 }
 
-/** @returns `undefined` after the stage that has all tasks. @throws CodedError `input.invalid` */
+/** @returns `undefined` if the current stage already includes all tasks. @throws CodedError `input.invalid` */
 export function nextCanary(canary: Canary, wish: CanaryWish): Canary | undefined {
   if (wish.share !== undefined && wish.share < canary.share) {
     const accepts = `at least the present ${canary.share}; \`populi rollout start\` begins again with less`

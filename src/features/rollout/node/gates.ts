@@ -30,14 +30,14 @@ export interface Surroundings {
   readonly version: string
   readonly drill: DrillView | undefined
   readonly gatesOpen: boolean
-  /** Sentences that say how others could get a secret. */
+  /** One message for each way in which a secret is exposed. */
   readonly exposures: readonly string[]
   /** Listeners that are not open, and so cannot be judged. */
   readonly unopened: readonly string[]
   /** The reasons why traces do not reach their collector. */
   readonly traceProblems: readonly string[]
   readonly tasksWithArtifacts: number
-  /** Names of the rules that have no channel for text. */
+  /** Names of the rules that have no `notify` channel. */
   readonly rulesWithoutText: readonly string[]
 }
 
@@ -82,7 +82,7 @@ function drill(evidence: Evidence): Finding {
     : ['go', `${trials.length} trials have passed`]
 }
 
-/** Placement applies the matrix when a task starts, but a connection can change under a running task. */
+/** Placement checks the work-type matrix when a task starts, but the connection can change while the task runs. */
 function matrix({ runningElsewhere, gatesOpen, figures }: Evidence): Finding {
   for (const { record, surface } of runningElsewhere) {
     const workType = workTypeOf(record.demand)
@@ -123,7 +123,7 @@ const cancel = (evidence: Evidence): Finding =>
 function failures({ figures: { remote }, home }: Evidence): Finding {
   if (remote.ended < SAMPLES_MIN) return tooFew(remote.ended, SAMPLES_MIN, 'remote tasks')
   const seen = `${remote.failed} of ${remote.ended} remote tasks, ${home.failed} of ${home.ended} at home`
-  // So few failures are within the limit, whatever the local failure rate is.
+  // A remote failure rate this low is within the limit, whatever the local rate is.
   if (percent(remote) <= FAILED_POINTS_MAX) return ['go', seen]
   if (home.ended < SAMPLES_MIN) return ['not_yet', `${seen}; ${SAMPLES_MIN} at home are needed to compare`]
   return within(percent(remote) - percent(home) <= FAILED_POINTS_MAX, seen)
@@ -246,7 +246,7 @@ const GATES: Readonly<Record<string, Gate>> = {
   speech: { feature: 'speech', judge: speech, limit: 'falls back to text' },
 }
 
-/** @param asked absent: all features that are in use. */
+/** @param asked the feature to check; if absent, all features that are in use. */
 export function judgeGates(
   evidence: Evidence,
   asked: GatedFeature | undefined,

@@ -13,7 +13,7 @@ import type { Surroundings } from './gates.ts'
 import { exposedFiles, exposedUrls, readDrill } from './machine-evidence.ts'
 import { Rollout } from './rollout.ts'
 
-/** A shorter token could be an ordinary word of an event. */
+/** A shorter token could match an ordinary word in an event. */
 const SECRET_CHARS_MIN = 12
 
 export function create(host: Host): Parts<typeof ROLLOUT_CALLS> {

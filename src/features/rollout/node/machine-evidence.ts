@@ -9,7 +9,7 @@ import type { OwnInterface } from '../../../net/interfaces/index.ts'
 import { fromJson } from '../../../node/index.ts'
 import { DRILL_FILE, type DrillView, drillSchema } from '../spec.ts'
 
-/** A result that cannot be read counts as none. */
+/** An unreadable result is treated as missing. */
 export const readDrill = (dataDir: string): Promise<DrillView | undefined> =>
   readFile(join(dataDir, DRILL_FILE), 'utf8')
     .then((text) => fromJson(drillSchema, text, 'result of the drill'))
@@ -21,7 +21,7 @@ export const exposedFiles = (paths: readonly string[]): readonly string[] =>
     .filter((path) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o004) !== 0)
     .map((path) => `a secret is readable for all: ${commandLine(['chmod', '600', path])}`)
 
-/** @param urls at which the node takes tokens. */
+/** @param urls the URLs at which the node accepts tokens. */
 export function exposedUrls(urls: readonly string[], interfaces: readonly OwnInterface[]): readonly string[] {
   const encrypted = interfaces.flatMap(({ kind, addresses }) => (kind === 'overlay' ? addresses : []))
   return urls

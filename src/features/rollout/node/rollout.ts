@@ -53,7 +53,7 @@ interface RolloutInit extends StagesInit {
   readonly switches: Switches
   readonly switchControl: Pick<SwitchControl, 'turn'>
   readonly node: { readonly submitter: Submitter; readonly queue: PlacementQueue }
-  /** No event may contain one of them. */
+  /** Values that must not appear in any event. */
   readonly secrets: readonly string[]
   readonly surroundings: () => Promise<Surroundings>
 }
@@ -83,7 +83,7 @@ export class Rollout {
       case 'check':
         return this.view(around, request.feature)
       case 'wrong':
-        // The entry of this call in the audit log is the mark.
+        // Nothing is stored here: this call's own audit entry marks the reaction as wrong.
         if (!this.eventsOf(EVIDENCE_MS).some((event) => event.sequence === request.id && isReaction(event)))
           throw new CodedError('rollout.no_such_reaction', { id: request.id })
         break
@@ -154,7 +154,7 @@ export class Rollout {
     logger.warn({ why }, 'remote work was switched off')
   }
 
-  /** The stages of the rollout. Without one, the last week stands in for them. */
+  /** The stages of the rollout. If no rollout is under way, the last week is returned as a single stage. */
   private soFar(): readonly Stage[] {
     const { clock, self, secrets } = this.init
     if (this.stages.canary !== undefined) return this.stages.all
@@ -165,7 +165,7 @@ export class Rollout {
     return [{ sinceUnixMs: clock.wall() - WEEK_MS, figures: figures.reduce(joined, NO_STATISTICS) }]
   }
 
-  /** The end of a task becomes an event when it is on disk, so a task counts only from then on. */
+  /** A task counts only once its end is on disk, because its end event is recorded only then. */
   private endedOf(lastMs: number): readonly TaskRecord[] {
     const { submitter } = this.init.node
     const since = this.init.clock.wall() - lastMs

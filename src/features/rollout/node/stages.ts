@@ -20,7 +20,7 @@ const stageSchema = z.object({
 })
 export type Stage = z.infer<typeof stageSchema>
 
-/** The first of `past` is the week before the rollout. */
+/** The first entry of `past` is the week before the rollout. */
 const stateSchema = z.object({ past: list(stageSchema), present: optional(stageSchema) })
 
 export interface StagesInit {
@@ -41,7 +41,7 @@ export class Stages {
     this.state = this.load()
   }
 
-  /** An unreadable rollout fails safe, to a stage without any task. That shows as a problem until the owner ends or restarts it. */
+  /** An unreadable rollout falls back to a stage that allows no remote task. It is reported as a problem until the owner ends or restarts the rollout. */
   private load(): z.infer<typeof stateSchema> {
     const saved = this.init.meta.get(KEY)
     try {

@@ -42,10 +42,7 @@ export const p95 = (values: readonly number[]): number | undefined =>
 export const offersToOthers = ({ history }: TaskRecord, self: NodeId): TaskRecord['history'] =>
   history.filter(({ state, node }) => state === 'offered' && node !== self)
 
-/**
- * A task that never ran is left out, because its instant cancel would skew the statistics. So is one ended by Ctrl-C,
- * because the command decides how long that takes.
- */
+/** Excludes tasks that never ran, whose instant cancel would skew the statistics, and tasks ended by Ctrl-C, where the command decides how long that takes. */
 export const cancelsOf = ({ starts, runs, isInterrupted }: TaskRecord): readonly number[] =>
   starts === 0 || isInterrupted === true ? [] : [cancelLatencyMs(runs) ?? []].flat()
 
@@ -61,7 +58,7 @@ export function statisticsOfTask(record: TaskRecord, self: NodeId): Statistics {
   return { ...figures, remote, cancelsMs: cancelsOf(record) }
 }
 
-/** An exit code and a missing program say nothing about the mesh. */
+/** A nonzero exit code or a missing program is not a failure of the mesh. */
 const isFaultOfCommand = ({ outcome }: TaskRecord): boolean =>
   outcome?.cause === 'exited' || outcome?.cause === 'spawn-failed'
 
@@ -77,7 +74,7 @@ function violationOf(record: TaskRecord, self: NodeId): string | undefined {
   return isAgainstPolicy ? `task ${taskId} ran here, although it was meant for ${on} alone` : undefined
 }
 
-/** `undefined` for an ordinary event. */
+/** `undefined` unless the event shows a violation. */
 export function statisticsOfEvent(
   { type, sequence, detail }: NodeEvent,
   secrets: readonly string[],

@@ -1,11 +1,11 @@
-/** Finds absolute paths in a schedule. Its command travels to machines that may have other folders (ADR 0067). */
+/** Finds absolute paths in a schedule, whose command may run on machines with different folders (ADR 0067). */
 import type { GivenSchedule } from '../spec.ts'
 
-/** The folders of the system are the same everywhere. A slash after a closing quote continues a word. */
+/** Skips system folders, which are the same on every machine, and a slash after a closing quote, which only continues a word. */
 const ABSOLUTE =
   /(?<=(?:^|[\s=<>(|;&])["']?)\/(?!(?:bin|dev|etc|proc|sbin|sys|tmp|usr)(?![\w.-]))[\p{L}\p{N}_][^\s"';]*/gu
 
-/** Folders at the root that hold data, and so begin no pattern. */
+/** Common top-level data folders. A word that starts with one is a path, never an awk or sed pattern. */
 const DATA_ROOT =
   /^\/(home|root|mnt|media|srv|var|opt|run|data|nas|backups?|volume\d*|tank|scratch|storage|workspace|Users|Volumes)(?![\w.-])/
 /** Patterns of awk, sed and perl: `/error/ {print}`, `/error/{n++}`, `/debug/d`, `/a/,/b/p`, `/old/s/x/y/`, `/a|b/`. */
@@ -24,9 +24,9 @@ export function absolutePathIn(text: string): string | undefined {
 }
 
 interface AbsolutePath {
-  /** The path itself, or the name of the variable that has it, because its value may be a secret. */
+  /** The path. If it is in an environment variable, the variable's name instead, because the value may be a secret. */
   readonly what: string
-  /** Its location, as keys of `mesh.toml`. */
+  /** Where the path was found, as keys of `mesh.toml`. */
   readonly keys: readonly string[]
 }
 

@@ -21,7 +21,7 @@ type Display = Parameters<typeof renderTable>[2]
 function timeText({ settings }: ScheduleView, unixMs: number): string {
   const [date, timeZone] = [new Date(unixMs), settings?.zone ?? 'UTC']
   const weekday = date.toLocaleString('en', { timeZone, weekday: 'short' })
-  // Swedish dates are those of ISO 8601.
+  // The Swedish locale formats dates as ISO 8601.
   return `${weekday} ${date.toLocaleString('sv', { timeZone }).replace(/:00$/, '')}`
 }
 
@@ -71,7 +71,7 @@ export const unheardText = (name: string, node: string): string =>
     `${node} is out of reach and has not heard of this change; if it is on, it runs ${name} as before`,
   )
 
-/** The answer to a change. */
+/** When and where the schedule runs next, printed after a change. */
 export function outlookText(schedule: ScheduleView): string {
   const { name, version, paused, nextUnixMs, machines, settings } = schedule
   const subject = version === 1 ? name : `${name} (version ${version})`
@@ -140,7 +140,7 @@ export function renderSchedule(schedule: ScheduleView, display: Display): string
     { title: 'WHEN', cell: whenText },
     { title: 'COMMAND', cell: commandText },
   ]
-  // No other command shows the end of a long reason, so the tables are not cut.
+  // The tables are not truncated, because no other command shows a long reason in full.
   const whole = { ...display, width: undefined }
   return [
     renderFields(

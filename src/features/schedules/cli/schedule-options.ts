@@ -76,7 +76,7 @@ export function addScheduleOptions({ taskOptions }: Pick<Cli, 'taskOptions'>, co
 }
 
 function zoneHere(): string {
-  // There is no name when `TZ` has rules of its own.
+  // The zone has no name when `TZ` contains custom rules.
   const zone: string | undefined = Intl.DateTimeFormat().resolvedOptions().timeZone
   if (zone !== undefined && zone !== 'Etc/Unknown') return zone
   throw new CodedError('input.invalid', {

@@ -279,7 +279,7 @@ async function followRun(cli: Cli, { name, runs }: ScheduleView): Promise<void> 
   else await cli.say(`populi: run ${run} of ${name} on ${node} ${resultText(ended)}\n`)
 }
 
-/** The schedules that were written on these machines. An expulsion must not fail when they cannot be listed. */
+/** Lists the schedules authored by these machines. Errors are ignored, because they must not fail an expulsion. */
 export const schedulesBy: NonNullable<CliFeature['endsWith']> = async (cli, authors) => {
   const view = await cli
     .clientOf(SCHEDULE_CALLS)

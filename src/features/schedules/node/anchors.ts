@@ -1,7 +1,7 @@
 /**
- * The leader's part of schedules that name their machine (ADR 0071). The *anchor* in the log says which machine may be
- * running a schedule by itself. It is set before that machine gets its copy, and changes only when the machine has confirmed
- * that it has dropped the copy, or is expelled.
+ * The leader's side of schedules that are pinned to a machine with `--on` (ADR 0071). The *anchor* in the log is the machine that may be
+ * running a schedule without a leader. It is set before that machine gets its copy, and changes only when the machine has confirmed that
+ * it has dropped the copy, or is expelled.
  */
 
 import { lastDueRunOf, type Schedule, type ScheduleStep } from '../../../authority/index.ts'
@@ -30,7 +30,7 @@ export class Anchors {
     this.told.clear()
   }
 
-  /** A removed schedule has no row, so each machine gets the list of those that remain. */
+  /** Sends each machine the names of the schedules to keep, because a removed schedule has no row left to sync. */
   tick(): void {
     const { node, registry } = this.context
     const { machine } = node.authority
@@ -47,7 +47,7 @@ export class Anchors {
     }
   }
 
-  /** @returns a step, `wait` while the leader may neither begin nor miss a due time, or `undefined` when it may. */
+  /** @returns the step to propose, `wait` if the leader must neither begin a run nor record a miss yet, or `undefined` to proceed. */
   async step(row: Schedule, isDue: boolean): Promise<ScheduleStep | 'wait' | undefined> {
     const { node, registry } = this.context
     const { name, anchor, isPaused, versions } = row
@@ -75,7 +75,7 @@ export class Anchors {
   private async sync(row: Schedule, peer: PeerId, runs: boolean): Promise<OwnRuns | undefined> {
     const { node } = this.context
     const [{ number: version, text }] = row.versions
-    // The machine may not have heard of the open run.
+    // The anchor may not have received the open run, so that run's due time is not reported as done.
     const open = row.open?.version === version ? row.open.dueUnixMs : undefined
     const doneUntilUnixMs = open === row.doneUntilUnixMs ? unixMs(open - 1) : row.doneUntilUnixMs
     const question: OwnSync = {
@@ -91,7 +91,7 @@ export class Anchors {
     }
   }
 
-  /** The next step that brings the oldest unlisted run into the log. */
+  /** The next step towards recording the anchor's oldest run that the log lacks. */
   private reportOf(row: Schedule, peer: PeerId, { runs }: OwnRuns): ScheduleStep | undefined {
     const { name, versions, doneUntilUnixMs: done } = row
     const from = Math.max(lastDueRunOf(row), versions.at(-1)?.atUnixMs ?? 0)
@@ -101,7 +101,7 @@ export class Anchors {
     if (oldest === undefined) return undefined
     const { taskId, ...run } = oldest
     const reading = readingOf(versions[0].text)
-    // A full list may lack older runs, so the due times before it are not called missed.
+    // A list at its size limit may have dropped older runs, so earlier due times are not recorded as missed.
     const mayHaveGap = unlisted.length < LIMITS.scheduleRunsKeptMax && !row.isPaused
     if (mayHaveGap && !(reading instanceof CodedError)) {
       const dueUnixMs = reading.timetable.newest(done, run.dueUnixMs - 1)

@@ -1,4 +1,4 @@
-/** Decides what becomes of the due times of a schedule that has no open run. Only the newest one can begin a run. */
+/** Decides whether the due times of a schedule without an open run are run or missed. Only the newest due time can begin a run. */
 
 import { createHash } from 'node:crypto'
 import type { ClientCommand, RunPlace, Schedule, ScheduleStep } from '../../../authority/index.ts'
@@ -12,7 +12,7 @@ const STAGGER_MS = 60_000
 export const lastChanceOf = (dueUnixMs: UnixMs, { lateMs }: Settings): number =>
   dueUnixMs + Math.max(lateMs, PUNCTUAL_MS)
 
-/** The leader and the anchor of a schedule give the run of a due time the same task, so it runs once whichever of them begins it. */
+/** The leader and the anchor derive the same task id from a due time, so the run executes once whichever of them begins it. */
 export function taskOfDueTime(schedule: string, dueUnixMs: number): TaskId {
   const hash = createHash('sha256').update(`${schedule}\n${dueUnixMs}`).digest()
   return taskId(String(hash.readUIntBE(0, 6) + 1))
@@ -45,7 +45,7 @@ export function dueAcrossVersions(
 
 interface Situation {
   readonly now: UnixMs
-  /** The reason why the schedule has not run, if this leader has seen it. */
+  /** Why the schedule has not run, if this leader knows. */
   readonly blocker: string | undefined
   /** Whether another schedule is catching up. */
   readonly isHeldUp: () => boolean

@@ -14,7 +14,7 @@ import { ScheduleRequests } from './schedule-requests.ts'
 interface SchedulesInit extends Omit<ScheduleContext, 'self' | 'keys' | 'meta' | 'taskIds'> {
   readonly stores: Pick<ScheduleContext, 'meta'>
   readonly identity: Identity
-  /** A simulation replaces these two. */
+  /** Simulations override `taskIds` and `orderKeys`. */
   readonly taskIds?: TaskIds
   readonly orderKeys?: OrderKeys
 }

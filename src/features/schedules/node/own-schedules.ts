@@ -1,6 +1,6 @@
 /**
- * The schedules that name this machine, and that it runs by itself while no leader begins their runs (ADR 0071). The leader
- * gives it a copy of each, and asks for the runs when it is back. They are tasks in this node's journal.
+ * Runs the schedules that are pinned to this machine while no leader begins their runs (ADR 0071). The leader sends this machine a copy
+ * of each schedule, and collects the runs after reconnecting. The runs are tasks in this node's journal.
  */
 
 import { z } from 'zod'
@@ -19,7 +19,7 @@ import { readingOf } from './schedule-text.ts'
 const TICK_MS = 500
 /** A live leader begins a run within this time, or reports why it does not. */
 const LEADER_SILENT_MS = 5000
-/** After a start, a leader gets this long to say that a schedule was paused or removed meanwhile. */
+/** After startup, the node waits this long for a leader to report schedules that were paused or removed in the meantime. */
 const AFTER_START_MS = 10_000
 const COPIES_KEY = 'own-schedules'
 const RAN_KEY = 'own-schedules-ran'
@@ -29,7 +29,7 @@ const time = z.int().min(0).transform(unixMs)
 const copySchema = z.object({ version: z.int().positive(), text: scheduleTextSchema, doneUntilUnixMs: time })
 type Copy = z.output<typeof copySchema>
 
-/** `index`: how far the leader has applied the log. Without `copy`, this machine stops running the schedule by itself. */
+/** `index`: the leader's applied log index. If `copy` is absent, this machine stops running the schedule on its own. */
 const syncSchema = z.object({ index: z.int(), name, copy: copySchema.optional() })
 export type OwnSync = z.output<typeof syncSchema>
 
@@ -42,7 +42,7 @@ const runSchema = z.object({
   taskId: z.string().max(LIMITS.idBytesMax),
   result: runResultSchema.optional(),
 })
-/** `runs`: the runs of due times that this machine remembers, the oldest first. */
+/** `runs`: the scheduled (not manual) runs still in this machine's journal, oldest first. */
 const ownRunsSchema = z.object({
   isBusy: z.boolean(),
   runs: z.array(runSchema).max(LIMITS.scheduleRunsKeptMax),
@@ -54,7 +54,7 @@ export const SYNC_SCHEDULE = peerRequest('schedules.own', {
   input: syncSchema,
   output: ownRunsSchema,
 })
-/** The machine drops its copies of all other schedules. */
+/** The receiver drops its copies of all schedules that are not in `names`. */
 export const KEEP_SCHEDULES = peerRequest('schedules.keep', {
   roles: ADMIN,
   input: keepSchema,
@@ -105,7 +105,7 @@ export class OwnSchedules {
     return dueUnixMs <= this.lastRunOf(schedule)
   }
 
-  /** The journal forgets old tasks, so the due time is saved apart from it. */
+  /** The due time is saved separately, because the journal drops old tasks. */
   ran(schedule: string, dueUnixMs: UnixMs): void {
     this.ranUntil.set(schedule, dueUnixMs)
     for (const known of this.ranUntil.keys()) if (!this.has(known)) this.ranUntil.delete(known)
@@ -115,7 +115,7 @@ export class OwnSchedules {
       .catch((err: unknown) => logger.warn({ err, schedule }, 'the last due time could not be saved'))
   }
 
-  /** A time far ahead comes from a wrong clock that was corrected since. It must not silence the schedule. */
+  /** Ignores a time far in the future, left by a wrong clock that was later corrected, because it would block all runs. */
   private lastRunOf(schedule: string): number {
     const last = this.ranUntil.get(schedule) ?? 0
     return last > this.context.clock.wall() + LIMITS.scheduleClocksApartMsMax ? 0 : last
@@ -129,7 +129,7 @@ export class OwnSchedules {
     return { isBusy: this.host.isBusy(schedule), runs: this.runsOf(schedule) }
   }
 
-  /** The row as it will be when a leader has heard of this machine's runs. */
+  /** The schedule's row as it will be once a leader has recorded this machine's runs. */
   withOwnRuns(row: Schedule): Schedule {
     const { self: peer } = this.context
     if (row.anchor !== peer) return row
@@ -158,7 +158,7 @@ export class OwnSchedules {
     return runs.sort((one, other) => one.dueUnixMs - other.dueUnixMs).slice(-LIMITS.scheduleRunsKeptMax)
   }
 
-  /** A leader that was replaced must not bring an older version back. @throws CodedError `schedule.changed` */
+  /** Rejects requests from a deposed leader, which could restore an older version. @throws CodedError `schedule.changed` */
   private refuseStale(index: number, schedule: string): void {
     if (this.startedAt === undefined || index < this.index)
       throw new CodedError('schedule.changed', { name: schedule })
@@ -172,7 +172,7 @@ export class OwnSchedules {
       this.heardAt.delete(schedule)
     } else if (before !== undefined || this.copies.size < LIMITS.schedulesMax) this.copies.set(schedule, copy)
     this.keepTime()
-    // Due times that have run are saved by `ran`, so a punctual schedule does not write its text each time.
+    // `ran` already saves the due times that have run, so the whole copy need not be rewritten after each run.
     const isSaved =
       before?.text.json === copy?.text.json &&
       before?.version === copy?.version &&

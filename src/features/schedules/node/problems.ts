@@ -5,7 +5,7 @@ import type { BannerView } from '../../../node/control/index.ts'
 import { problemOf } from '../../../node/index.ts'
 import type { ScheduleView } from '../spec.ts'
 
-/** A machine that restarts or a leader that changes delays a run by less. */
+/** Longer than the delay caused by a machine restart or a leader change. */
 const OVERDUE_MS = 10 * 60_000
 
 function describeProblem(schedule: ScheduleView, now: number): CodedError | undefined {
@@ -21,7 +21,7 @@ function describeProblem(schedule: ScheduleView, now: number): CodedError | unde
     [...ended, { state: 'completed' }].findIndex(({ state }) => state === 'completed'),
   )
   const [last] = bad
-  // A run that takes longer than the time between two due times misses some, and a missed time may be made up for.
+  // A single miss is no problem if a newer run follows: a long run can overlap a due time, and a missed time may be caught up.
   if (last === undefined || (last.state === 'missed' && bad.length === 1 && runs[0] !== last))
     return undefined
   const times = bad.reduce((sum, { times: some = 1 }) => sum + some, 0)

@@ -35,7 +35,7 @@ export type RunQuestion = z.output<typeof questionSchema>
 const runAnswerSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('unfinished') }),
   z.object({ type: z.literal('ended'), result: runResultSchema }),
-  /** The task has ended for a reason that concerns this machine, so another one may finish the run. */
+  /** The task ended for a reason specific to this machine, so another machine may finish the run. */
   z.object({ type: z.literal('given-up'), why: z.string().max(LIMITS.scheduleWhyCharsMax) }),
 ])
 export type RunAnswer = z.output<typeof runAnswerSchema>
@@ -63,7 +63,7 @@ export class RunHost {
     this.context = context
     context.node.rpc.handle(HOST_RUN, (question) => this.answer(question))
     context.node.rpc.handle(MISSING_SECRETS, ({ names }) => ({ names: missingHere(context, names) }))
-    // An expulsion counts without a leader.
+    // An expulsion takes effect even without a leader.
     context.registry.onGone((gone) => this.cancelRunsOf((author) => gone.includes(author)))
   }
 
@@ -78,19 +78,19 @@ export class RunHost {
     }
   }
 
-  /** Promise P7. It is checked before every attempt, also after a restart. */
+  /** Whether this machine runs schedules of `author` (promise P7). Checked before every attempt, including after a restart. */
   runsFor(author: PeerId): boolean {
     const { self, config, registry } = this.context
     if (config.runsNoCommands) return false
     return author === self || (config.remote.lends && registry.isAdmitted(author))
   }
 
-  /** Whether a run of the schedule has not ended here. */
+  /** Whether this machine has an unfinished run of the schedule. */
   isBusy(name: string): boolean {
     return this.context.node.submitter.unfinished().some(({ task }) => task.record.schedule?.name === name)
   }
 
-  /** A bound run needs no lease, so only this machine keeps another run from beginning beside it. */
+  /** A bound run has no lease, so only this machine can prevent an overlapping run. */
   private hasBoundRun(name: string): boolean {
     const unfinished = this.context.node.submitter.unfinished()
     return unfinished.some(
@@ -114,22 +114,22 @@ export class RunHost {
     return answerOf(submission.task.record)
   }
 
-  /** @param isOwn no leader has begun the run. @throws CodedError */
+  /** @param isOwn whether this machine begins the run without a leader. @throws CodedError */
   submit(question: Omit<RunQuestion, 'cancels'>, isOwn: boolean): Submission {
     const { name, text, dueUnixMs, taskId: id, version = 1 } = question
     const { node, self, keys } = this.context
     const on = this.context.registry.nameOf(self)
-    // Without the signature, another admin could pass its own command off as one of this machine.
+    // Without the signature check, another admin could pass off its own command as authored by this machine.
     if (!this.runsFor(text.author) || !isGenuine(keys, name, text))
       throw new CodedError('schedule.not_lent', { node: on })
     const settings = settingsOf(text)
     const due = new Date(dueUnixMs).toISOString().replace(/\.\d+/, '')
-    // No other machine gets a run of such a schedule before this one has reported its own.
+    // A pinned schedule needs no lease: no other machine gets one of its runs until this machine has reported its own runs.
     const mayBind = this.own().has(name) && settings.on !== undefined
     const atUnixMs = unixMs(dueUnixMs)
     const submission = node.submitter.submitWork({
       work: workOf({ ...settings, env: { ...settings.env, POPULI_SCHEDULE: name, POPULI_DUE_TIME: due } }),
-      // A run waits at the leader, where every machine can get it.
+      // The run must not queue here. It waits at the leader, which can place it on any machine.
       demand: { ...settings.demand, noWait: true },
       name,
       on,
@@ -165,7 +165,7 @@ export function answerOf({
   runs,
   work,
 }: TaskRecord): Exclude<RunAnswer, { type: 'unfinished' }> {
-  // No other machine gets a run with secrets, so it would wait unnoticed for one that is missing.
+  // A missing secret fails the run. A run with secrets cannot move to another machine, so it would otherwise wait unnoticed.
   const lacksSecret = reason === 'cannot_start' && hasSecrets(work)
   if (outcome === undefined && state !== 'cancelled' && !lacksSecret)
     return { type: 'given-up', why: shortWhy(error ?? state) }

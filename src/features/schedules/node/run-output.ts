@@ -59,7 +59,7 @@ export class RunOutput {
   async read(request: ScheduleLogRequest, report: Report, signal: AbortSignal): Promise<void> {
     await this.requests.catchUp()
     const { number } = runOf(this.requests.find(request.name), request.run, request.follow)
-    // A run that moves is another task on its next machine.
+    // Positions are per task, because a run that moves to another machine becomes a new task.
     const positions = new Map<TaskId, Tail>()
     while (!signal.aborted) {
       const row = this.requests.find(request.name)
@@ -113,7 +113,7 @@ export class RunOutput {
     tail,
   }: z.output<typeof questionSchema>): Promise<z.output<typeof pieceSchema>> {
     const submission = this.context.node.submitter.get(taskId(id))
-    // The output of other tasks is only for this machine's owner.
+    // Only the output of scheduled runs is served. That of other tasks is private to this machine's owner.
     if (submission?.task.record.schedule === undefined) throw new CodedError('task.unknown', { taskId: id })
     const log = await submission.output.open()
     const { end } = log
@@ -134,7 +134,7 @@ export class RunOutput {
 const hasStarted = (run: OpenRun | EndedRun): boolean =>
   run.leases > 0 || ('result' in run && run.result.tookMs !== undefined)
 
-/** @param waits whether a run counts that has not started. */
+/** @param waits whether to include a run that has not started yet. */
 function runOf(row: Schedule, number: number | undefined, waits: boolean): OpenRun | EndedRun {
   const runs = runsOf(row).filter(
     (run) => hasStarted(run) || (waits && (run === row.open || run.number === number)),

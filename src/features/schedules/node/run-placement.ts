@@ -30,7 +30,7 @@ function questionOf(
   const fallback = on === undefined ? 'local' : 'none'
   const about = { taskId: taskIds.newTaskId(), on, demand, fallback, work: workOf(settings) } as const
   const task = node.queue.applyFilters(placementTaskOf(node.queue.withGpuKind(about)))
-  // For the author, this machine is a remote one like any other.
+  // Placement takes the author's point of view, from which this machine is remote like any other.
   const surface = config.provider === undefined ? 'lan' : 'cloud'
   const candidates = node.queue.members().map(
     (one): Candidate => ({
@@ -44,7 +44,7 @@ function questionOf(
   return [task, candidates, { ...policy, remoteExecuteEnabled, author, exclude: new Set(exclude) }]
 }
 
-/** A frozen machine keeps a schedule until a run of it has ended on another machine. */
+/** A frozen machine stays eligible for a schedule that it last ran, until a run has ended on another machine. */
 function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate): Candidate['onlyByName'] {
   const { record } = node.hooks.one('sleepers')?.of(one.peer) ?? node.membership.member(one.peer) ?? {}
   if (record?.fleet_role === 'workstation') return 'workstation'
@@ -54,8 +54,8 @@ function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate)
 }
 
 /**
- * Machines that lend without reservation are preferred. The leader comes last among them, because a run that is lost
- * together with the leader has to wait until its lease expires.
+ * Prefers machines that lend and do not have `--lending=last`. The leader comes last among them, because a run that is lost together with
+ * the leader has to wait until its lease expires.
  */
 export function placeFor(context: ScheduleContext, wish: Wish): RunPlace | undefined {
   const [task, candidates, policy] = questionOf(context, wish)
@@ -66,7 +66,7 @@ export function placeFor(context: ScheduleContext, wish: Wish): RunPlace | undef
     const choice = choose(task, candidates, { ...policy, exclude })
     if (choice.surface !== 'none') return { peer: choice.peer, taskId: task.id }
   }
-  // The run stands in line there.
+  // If a suitable machine is merely busy, the run queues on that machine.
   const busy = lacksOnlyFree(choose(task, candidates, policy))
   const peer = candidates.find(({ nodeId }) => nodeId === busy)?.peer
   return peer && { peer, taskId: task.id }
@@ -80,9 +80,9 @@ export function wakeFor(context: ScheduleContext, wish: Wish): void {
 }
 
 interface Prospects {
-  /** The machines that can take the run now, or later without a change by a person. */
+  /** The machines that can take the run now, or later without manual intervention. */
   readonly machines: readonly string[]
-  /** The reason why none can take it now. */
+  /** Why no machine can take the run now. */
   readonly obstacle: string | undefined
 }
 
@@ -91,7 +91,7 @@ export function prospectsOf(context: ScheduleContext, wish: Wish): Prospects {
   const possible = verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(canPass))
   const machines = possible.map(({ nodeId }) => nodeId)
   if (surface !== 'none') return { machines, obstacle: undefined }
-  // A machine that is idle meanwhile would look forgotten.
+  // Also explains machines skipped only for an unreliable clock, which would otherwise seem idle for no reason.
   const passedOver = verdicts.filter(({ reasons }) => reasons.join() === 'clock_unreliable')
   const clauses = (possible.length > 0 ? [...possible, ...passedOver] : verdicts).flatMap(
     ({ nodeId, reasons }) => {
@@ -104,7 +104,7 @@ export function prospectsOf(context: ScheduleContext, wish: Wish): Prospects {
   return { machines, obstacle: clauses.join('; ') || REASONS[reason].sentence }
 }
 
-/** The machine that the present version names with `--on`. */
+/** The machine that the current version names with `--on`. */
 export function namedMachineOf({ registry }: ScheduleContext, { versions }: Schedule): PeerId | undefined {
   const reading = readingOf(versions[0].text)
   const on = reading instanceof CodedError ? undefined : reading.settings.on
@@ -112,14 +112,14 @@ export function namedMachineOf({ registry }: ScheduleContext, { versions }: Sche
   return peer !== undefined && registry.isAdmitted(peer) ? peer : undefined
 }
 
-/** The machine that may be running the schedule by itself, if it cannot hear of a change now. */
+/** The name of the schedule's anchor if it is unreachable: it may be running the schedule alone, and cannot receive changes. */
 export function absentAnchorOf(context: ScheduleContext, { anchor }: Schedule): string | undefined {
   const { self, node, registry } = context
   const isAway = anchor !== undefined && anchor !== self && !node.membership.isThere(anchor)
   return isAway && registry.isAdmitted(anchor) ? registry.nameOf(anchor) : undefined
 }
 
-/** A version is valid only while its author is a member, because an expelled machine may have been stolen. */
+/** A version is valid only while its author belongs to the mesh, because an expelled machine may have been stolen. */
 export function authorGone(
   context: ScheduleContext,
   name: string,

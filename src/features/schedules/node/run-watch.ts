@@ -88,7 +88,7 @@ export class RunWatch {
     return machines.length > 0 ? undefined : failed(name, run, `no machine can finish it (${blocker})`)
   }
 
-  /** Records that the run has failed at `place`. A silent machine never gets a second task, because it may have finished the first. */
+  /** Records a failure at `place`, and returns the machines to avoid. An unresponsive machine gets no second task, because it may have finished the first. */
   private avoided(place: RunPlace | undefined): readonly PeerId[] {
     if (place === undefined) return []
     const now = this.context.scheduler.now()

@@ -111,7 +111,7 @@ export class ScheduleLeader {
     const { machine } = this.context.node.authority
     const row = machine.schedule(name)
     tracked.run = row?.open
-    // During the wait, a run may still execute under a lease that this log lacks.
+    // During the wait after a takeover, a run may still execute under a lease that this log lacks.
     if (row === undefined || machine.takeoverWait !== undefined) return undefined
     const anchorStep = await this.anchors.step(row, this.isWaiting(row, tracked))
     if (anchorStep === 'wait') tracked.blocker = 'its machine had not reported its own runs'
@@ -140,14 +140,14 @@ export class ScheduleLeader {
     return step
   }
 
-  /** Whether a due time of a schedule with an anchor waits for a run. */
+  /** Whether an anchored schedule is due and has no open run. */
   private isWaiting(row: Schedule, tracked: Tracked): boolean {
     if (row.anchor === undefined || row.isPaused || row.open !== undefined) return false
     const reading = readingOf(row.versions[0].text)
     return !(reading instanceof CodedError) && this.isDue(row, reading, tracked, this.context.clock.wall())
   }
 
-  /** Sets the timer if the schedule is due soon. */
+  /** Also sets a timer if the schedule is due soon. */
   private isDue(row: Schedule, { timetable }: Reading, tracked: Tracked, now: UnixMs): boolean {
     if (tracked.next?.of !== row) tracked.next = { of: row, dueUnixMs: timetable.next(row.doneUntilUnixMs) }
     const leftMs = tracked.next.dueUnixMs - now

@@ -59,7 +59,7 @@ export class ScheduleRequests {
     if (request.does === 'plan') return this.plan(request)
     const command = this.commandOf(request)
     if (command === undefined) return this.viewAfter(request, isCurrent)
-    // Due times count from the leader's clock, so one that is ahead would silence the schedule.
+    // Due times are counted from the leader's clock, so a clock that is ahead would suppress the schedule's runs.
     const wrong = wrongClockOfLeader(this.context)
     if (wrong !== undefined && (command.type === 'schedule.put' || command.type === 'schedule.pause'))
       throw wrong
@@ -83,7 +83,7 @@ export class ScheduleRequests {
       : view
   }
 
-  /** A run that waits for its machine must not vanish with a new version. */
+  /** Carries pending due times over to the new version, so that a run that waits for its machine is not silently dropped. */
   private withDue(
     row: Schedule | undefined,
     put: Extract<ClientCommand, { type: 'schedule.put' }>,
@@ -102,7 +102,7 @@ export class ScheduleRequests {
     return isThere ? undefined : registry.nameOf(anchor)
   }
 
-  /** @returns whether the open run is a task of this machine that needs no leader. */
+  /** Cancels the open run without a leader, if this machine is the anchor and hosts the run. @returns whether it was cancelled. */
   private cancelHere({ open, anchor }: Schedule): boolean {
     const { self, node } = this.context
     const submission = open?.place?.peer === self ? node.submitter.get(open.place.taskId) : undefined
@@ -111,7 +111,7 @@ export class ScheduleRequests {
     return true
   }
 
-  /** @returns whether this node's copy has everything that was acknowledged before the call. Without a leader it cannot know. */
+  /** @returns whether this node's replica has everything that was acknowledged before the call; false if there is no leader. */
   async catchUp(): Promise<boolean> {
     const { client, authority } = this.context.node
     try {
@@ -132,7 +132,7 @@ export class ScheduleRequests {
     throw new CodedError('schedule.unknown', { name, ...(meant === undefined ? {} : { meant }) })
   }
 
-  /** Without a leader, the log lacks the runs of this machine. */
+  /** Without a leader, adds this machine's own runs, which the log lacks. */
   private newest(row: Schedule): Schedule {
     return this.isLeaderless ? this.own.withOwnRuns(row) : row
   }
@@ -205,7 +205,7 @@ export class ScheduleRequests {
     const before = row && readingOf(row.versions[0].text)
     const stored = before instanceof CodedError ? undefined : before?.settings
     const [cron, zone] = [valueFrom(CRON, '--cron', settings.cron), valueFrom(ZONE, '--zone', settings.zone)]
-    // A script or a mesh.toml that repeats the pattern or zone of a stored schedule keeps its times.
+    // An unchanged pattern or zone skips the stricter parsing, so that reapplying a script or mesh.toml keeps the schedule's times.
     const read = {
       ...settings,
       cron: cron === stored?.cron ? cron : valueFrom(NEW_CRON, '--cron', cron),
@@ -218,7 +218,7 @@ export class ScheduleRequests {
   private plan(request: Draft): SchedulesView {
     const { row, name, settings } = this.checked(request)
     const plan = planOf(this.context, name, settings)
-    // An unchanged schedule may run on a machine that does not lend itself to this one.
+    // An unchanged schedule is not validated, because it may run on a machine that would refuse this machine as author.
     if (plan.effect !== 'none') this.sign(name, settings)
     return { ...this.view(row === undefined ? [] : [row], true), plan }
   }
@@ -247,8 +247,8 @@ export class ScheduleRequests {
   }
 
   /**
-   * This machine becomes the author, because a variable or an older version can make a command do something else.
-   * @param isSeen a person has read this version and vouches for it.
+   * Signs the version with this machine as author, because a changed variable or a rollback can change what the command does.
+   * @param isSeen whether the user has reviewed and approved this version.
    */
   private adopt(
     name: string,
@@ -262,7 +262,7 @@ export class ScheduleRequests {
     return this.sign(name, { ...settings, env: { ...settings.env, ...env } })
   }
 
-  /** Any admin can become the leader, and an older one would run the schedule without these options. */
+  /** Any admin node can become the leader, and one on an older version would run the schedule without these options. */
   private refuseUnknownOptions(given: GivenSchedule): void {
     const { node, registry, taskOptions = allTaskOptions([]) } = this.context
     const admins = node.membership
@@ -274,7 +274,7 @@ export class ScheduleRequests {
     }
   }
 
-  /** A command that no machine will ever take is refused now, and not missed at night. */
+  /** Refuses a schedule that no machine can ever run, so that the error shows immediately and not as a missed run. */
   private sign(name: string, given: Omit<Settings, 'policy'>): Omit<ScheduleText, 'author'> {
     const { config, self, keys } = this.context
     if (config.witness) throw new CodedError('node.witness')

@@ -1,4 +1,4 @@
-/** A schedule stores only the names of its secrets. The machine that it names takes the values from its own store. */
+/** A schedule stores only the names of its secrets. The machine named by `--on` reads the values from its own store. */
 
 import { z } from 'zod'
 import { CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
@@ -13,7 +13,7 @@ const TIMEOUT_MS = 2000
 
 const namesSchema = z.object({ names: z.array(secretName).max(LIMITS.storedSecretsMax) })
 
-/** The answer has those of the names that the machine has not stored. */
+/** Responds with the requested secret names that the machine has not stored. */
 export const MISSING_SECRETS = peerRequest('schedules.secrets', {
   roles: ADMIN,
   input: namesSchema,
@@ -26,7 +26,7 @@ export function missingHere({ node }: ScheduleContext, names: readonly string[])
 }
 
 /**
- * A missing secret is reported now, and not at night. A machine that does not answer is not waited for.
+ * Reports a missing secret before the first run. The check is skipped if the machine does not answer.
  * @throws CodedError `secret.schedule_needs_machine`, `secret.unknown`
  */
 export async function checkSecrets(

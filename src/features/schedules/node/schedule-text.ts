@@ -8,7 +8,7 @@ import { givenScheduleSchema } from '../spec.ts'
 import { Timetable } from '../timetable.ts'
 
 const settingsSchema = givenScheduleSchema.extend({
-  /** The author's switches, so that the choice of a machine does not depend on which one leads. */
+  /** The author's switches, so that placement does not depend on which node is the leader. */
   policy: z.object({
     remoteExecuteEnabled: z.boolean(),
     leaseGatingEnabled: z.boolean(),
@@ -48,7 +48,7 @@ export interface Reading {
   readonly timetable: Timetable
 }
 
-/** A text never changes, and the leader needs it twice a second. */
+/** Cache of parsed schedules. A text is immutable, and the leader reads it twice a second. */
 const readings = new WeakMap<ScheduleText, Reading | CodedError>()
 
 /** The result is an error when, for example, the time zone is newer than this machine's table of zones. */

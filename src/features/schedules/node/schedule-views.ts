@@ -50,7 +50,7 @@ export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleV
 
 const COMING_TIMES = 5
 
-/** Several times show a mistake in a pattern that one time hides. */
+/** Adds the next few due times, which reveal pattern mistakes that a single time would hide. */
 export function withComingTimes(view: ScheduleView, { versions }: Schedule): ScheduleView {
   const reading = readingOf(versions[0].text)
   if (reading instanceof CodedError) return view
@@ -97,7 +97,7 @@ function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
   const { wallClocks, authority } = context.node
   const now = wallClocks.nowAt(authority.leader)
   const oldest = timetable.next(row.doneUntilUnixMs)
-  // A run may use the GPU that the next one needs.
+  // No placement blocker is shown during a run, because that run may itself hold the GPU that the next run needs.
   const isRunning = row.open !== undefined && (isLeased(context, row.open) || runsAtAnchor(context, row))
   return {
     nextUnixMs: timeOf(oldest > now ? oldest : timetable.next(now)),
@@ -140,7 +140,7 @@ function settingsView(settings: Settings): NonNullable<ScheduleView['settings']>
 const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>
   place !== undefined && node.authority.machine.leaseOf(keyOfPlace(place)) !== undefined
 
-/** An order may have ended the command, and then keeps it from beginning again. */
+/** The run does not count as running if an admin order has ended the command and bars the anchor from restarting it. */
 function runsAtAnchor({ node }: ScheduleContext, row: Schedule): boolean {
   const anchor = node.queue.members().find(({ peer }) => peer === row.anchor)
   const isBarred = anchor?.runningTasks === 0 && anchor.barredBy !== undefined
@@ -171,12 +171,12 @@ function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boo
 }
 
 /**
- * Compares wanted settings with stored ones. The node does this, because it never reveals the values of variables. The author and
- * its switches are ignored, so that a file that one machine has applied changes nothing on the next one.
+ * Compares the desired settings with the stored ones. This happens on the node, which never reveals the values of variables. The author
+ * and its switches are ignored, so that applying the same file from another machine changes nothing.
  */
 export function planOf(context: ScheduleContext, name: string, given: GivenSchedule): SchedulePlanView {
   const row = context.node.authority.machine.schedule(name)
-  // Both sides pass the same reader, which fills in what is absent.
+  // The desired settings go through the same parser as the stored ones, so that both get the same defaults.
   const settings = settingsOf({ json: toJson({ ...given, policy: policyOf(context.config) }) })
   const { machines } = prospectsOf(context, { name, settings, author: context.self })
   const wanted = { settings: settingsView(settings), machines, changedVariables: [] }

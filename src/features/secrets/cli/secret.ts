@@ -35,7 +35,7 @@ export function addSecret(cli: Cli, program: Command): void {
     },
   })
     .argument('<name>', 'name of the variable')
-    // The message of commander would repeat a value that was typed after the name.
+    // Commander's own error would print a secret value that was passed after the name.
     .allowExcessArguments()
   addCommand(cli, group, 'list', {
     summary: 'list the names of the secrets of this machine',
@@ -83,7 +83,7 @@ async function readValue(cli: Cli, name: string): Promise<string> {
   return value
 }
 
-/** `echo` and most files end with a line break that is no part of a token. A text of several lines, such as a key, needs its last one. */
+/** Strips the trailing newline that `echo` and most files add to a single-line token. Multi-line text, such as a key, keeps it. */
 async function piped({ io }: Cli, max: number, tooLong: () => CodedError): Promise<string> {
   const { decodeText } = await import('../../../node/text-files/index.ts')
   let bytes = Buffer.alloc(0)

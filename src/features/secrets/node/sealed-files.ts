@@ -15,7 +15,7 @@ import { createPrivateFile, ensurePrivateFolder, syncFolder } from '../../../nod
 const CIPHER = 'aes-256-gcm'
 const SALT_BYTES = 32
 const TAG_BYTES = 16
-/** Each key is used once. */
+/** A fixed nonce is safe, because each key is used only once. */
 const NONCE = Buffer.alloc(12)
 const DRAFT = '.new'
 
@@ -31,7 +31,7 @@ export class SealedFiles {
     this.machineKey = machineKey
   }
 
-  /** Also destroys the drafts that a crash has left. @throws CodedError `store.unreadable`, `store.write_failed` */
+  /** Also destroys temporary files left by a crash. @throws CodedError `store.unreadable`, `store.write_failed` */
   async names(): Promise<readonly string[]> {
     const all = await readdir(this.folder).catch((cause: unknown) => {
       if (isAbsent(cause)) return []
@@ -86,7 +86,7 @@ export class SealedFiles {
     await this.last
   }
 
-  /** One change at a time. The old file is overwritten only when it has lost its name, so that a crash leaves no damaged one. */
+  /** Serializes changes. The old file's salt is overwritten only after the file is unlinked, so that a crash leaves no damaged file. */
   private change(name: string, unlink: (path: string) => Promise<void>): Promise<void> {
     const path = join(this.folder, name)
     const done = this.last.then(async () => {

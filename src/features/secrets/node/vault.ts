@@ -1,4 +1,4 @@
-/** The values that this machine has: those of `populi secret`, and those that came with tasks. All of them are in memory too. */
+/** This machine's secret values, from `populi secret` and from submitted tasks. They are kept on disk and in memory. */
 
 import { z } from 'zod'
 import {
@@ -33,7 +33,7 @@ export class Vault implements TaskSecrets {
   private readonly init: VaultInit
   private readonly stored = new Map<string, z.infer<typeof storedSchema>>()
   private readonly ofTasks = new Map<TaskId, SecretValues>()
-  /** The tasks whose files were there at the start. */
+  /** The tasks whose secret files existed at startup. */
   private readonly inherited = new Set<TaskId>()
 
   constructor(init: VaultInit) {

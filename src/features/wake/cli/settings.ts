@@ -1,4 +1,4 @@
-/** The two commands with which the owner of a machine decides about its sleep. */
+/** `populi wakeable` and `populi sleep-when-idle`, which set how this machine wakes and sleeps. */
 
 import type { Command } from 'commander'
 import { durationText, switchKind, valueFrom } from '../../../base/values/index.ts'

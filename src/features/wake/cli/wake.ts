@@ -18,7 +18,7 @@ export function addWake(cli: Cli, program: Command): void {
   }).argument('<node>', 'as `populi nodes` lists it')
 }
 
-/** For a command whose standard output belongs to something else. */
+/** Wakes a machine on behalf of another command, keeping progress messages off that command's standard output. */
 export const wakeFirst = (cli: Cli, node: string): Promise<void> =>
   cli.clientOf(WAKE_CALLS).wake({ node }, (notice) => cli.say(`populi: ${textOf(notice)}`), cli.untilEnd)
 

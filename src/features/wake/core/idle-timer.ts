@@ -3,7 +3,7 @@
 import { LIMITS } from '../../../base/index.ts'
 
 export class IdleTimer {
-  /** The machine has booted or resumed at this time. */
+  /** When the machine last booted or resumed. */
   private upAt = 0
   /** Set only while the machine is awake because of the mesh. */
   private usedAt: number | undefined
@@ -17,7 +17,7 @@ export class IdleTimer {
     this.usedAt = undefined
   }
 
-  /** Another node has had the magic packet sent. A machine that has been up for longer was only out of its reach. */
+  /** A peer reports that a magic packet was sent. Ignored if this machine has been up for too long: it was unreachable, not asleep. */
   packetReported(now: number): void {
     if (now - this.upAt <= LIMITS.wakeWaitMsMax) this.usedAt = now
   }
@@ -26,7 +26,7 @@ export class IdleTimer {
     if (this.isWokenByMesh) this.usedAt = now
   }
 
-  /** @param idleMs 0: never. */
+  /** @param idleMs 0 means never suspend. */
   isDue(now: number, idleMs: number): boolean {
     return idleMs > 0 && this.usedAt !== undefined && now - this.usedAt >= idleMs
   }

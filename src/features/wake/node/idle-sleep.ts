@@ -1,4 +1,4 @@
-/** Suspends this machine when the mesh has woken it and it is idle. It polls only between those two moments. */
+/** Suspends this machine when the mesh has woken it and it is idle. Polls only between such a wake-up and the suspend. */
 
 import { LIMITS } from '../../../base/index.ts'
 import type { NodeEvent } from '../../../node/control/index.ts'
@@ -14,7 +14,7 @@ export class IdleSleep {
   private readonly context: WakeContext
   private readonly idleMs: () => number
   private readonly timer = new IdleTimer()
-  /** Requests for models and forwarded ports. */
+  /** The number of active model requests and forwarded ports. */
   private uses = 0
   private isPolling = false
   private stopTimer: StopTimer | undefined
@@ -34,7 +34,7 @@ export class IdleSleep {
     })
   }
 
-  /** Counts as use until `request` has settled, and settles like it. */
+  /** Keeps the machine from counting as idle until `request` settles. Rejects if `request` rejects. */
   async during(request: Promise<void>): Promise<void> {
     this.countUse(1)
     await request.finally(() => this.countUse(-1))
@@ -49,7 +49,7 @@ export class IdleSleep {
     if (type === 'node:slept') this.timer.resumed(this.context.clock.now())
     else if (type === 'link:forward_opened' || type === 'link:forward_served') this.countUse(1)
     else if (type === 'link:forward_closed') this.countUse(-1)
-    // The leader records the runs of schedules on all machines.
+    // Schedule events do not count as use, because the leader records them for runs on any machine.
     else if ((kind === 'task' && !type.startsWith('task:schedule_')) || type.startsWith('link:files_'))
       this.countUse(0)
   }
@@ -83,7 +83,7 @@ export class IdleSleep {
     this.timer.suspended()
   }
 
-  /** The machine stays awake, and the next try comes after another idle time. */
+  /** After a failure the machine stays awake, and retries after another full idle period. */
   private failed(reason: string): void {
     if (reason !== this.problem)
       this.context.logger.warn({ reason }, 'this machine cannot suspend when it is idle')

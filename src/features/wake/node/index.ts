@@ -14,7 +14,7 @@ export function create(host: Host): Parts<typeof WAKE_CALLS, WakeService> {
 }
 
 function save({ dataDir, readConfig }: Host, { wakeable, sleepWhenIdleMs: ms }: WakeChange): WakeSettings {
-  // A file with a mistake is reported and not changed.
+  // Throws if `populi.toml` is invalid, so that such a file is not modified.
   readConfig()
   writeSettings(dataDir, {
     ...(wakeable !== undefined && { [WAKE_SETTINGS.wakeable.key]: wakeable }),

@@ -12,7 +12,7 @@ export const SEND_PACKET = peerRequest('wake.send', {
   output: z.object({ isSent: z.boolean() }),
 })
 
-/** The answer proves that the machine is awake. A machine cannot see by itself what has woken it. */
+/** A response proves that the machine is awake. The request says whether a packet was sent, because a machine cannot detect what woke it. */
 export const CONFIRM_AWAKE = peerRequest('wake.confirm', {
   roles: GIVES,
   input: z.object({ wasPacketSent: z.boolean() }),

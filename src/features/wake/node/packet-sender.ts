@@ -1,4 +1,4 @@
-/** Gets a magic packet into the network of a machine: from this node, and from another one that is there. */
+/** Sends a magic packet into a sleeping machine's network, from this node and through a peer in that network. */
 
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
 import { blockerOf, knowsFeature, type MemberView } from '../../../membership/index.ts'
@@ -14,7 +14,7 @@ export class PacketSender {
   private readonly context: WakeContext
   private readonly wakeable: WakeableTable
   private readonly cards: OwnCards
-  /** At most one for each entry of the roster. */
+  /** At most one entry per machine in the roster. */
   private readonly sentAt = new Map<PeerId, number>()
 
   constructor(context: WakeContext, wakeable: WakeableTable, cards: OwnCards) {
@@ -32,9 +32,9 @@ export class PacketSender {
   }
 
   /**
-   * Two places can use the same private addresses. So another node is asked even if this one has sent, and each round
-   * begins with the next one.
-   * @returns the machines that have sent, and the last error of one that was asked.
+   * Two sites can use the same private addresses, so a peer is asked even if this node has sent the packet. Each round starts with the
+   * next peer.
+   * @returns the machines that sent the packet, and the last error from a peer.
    */
   async send(
     peer: PeerId,
@@ -56,7 +56,7 @@ export class PacketSender {
     return { by, error }
   }
 
-  /** Changes when a packet may get where it could not before. */
+  /** A fingerprint of the available networks and helper nodes. When it changes, an undeliverable packet is worth retrying. */
   reach(peer: PeerId): string {
     return [...this.ownCidrs, ...this.helpersFor(peer, 0).map(({ nodeId }) => nodeId)].join()
   }
@@ -72,7 +72,7 @@ export class PacketSender {
       .members()
       .filter((one) => !one.self && one.peer !== peer && one.status === 'alive')
       .filter((one) => knowsFeature(one.record, 'waking') && membership.isThere(one.peer))
-    // A node that listens only on a VPN may be in the network too.
+    // Other nodes are still tried last, because a node that listens only on a VPN may be in the same network too.
     const isNear = ({ record }: MemberView): boolean =>
       (record?.addresses ?? []).some((address) =>
         cards.some(({ cidr }) => contains(cidr, address.split('/')[2] ?? '')),

@@ -81,7 +81,7 @@ export function cardsOf(table: ReturnType<typeof networkInterfaces>, system?: st
       return addresses.flatMap(({ address, cidr, mac, internal }): readonly OwnCard[] => {
         if (internal || cidr === null || address.startsWith('169.254.')) return []
         if (cards.length > 0) return cards.map((card) => ({ ...card, cidr }))
-        // A container that is bridged into the local network has no card, and can still send. So can a Mac.
+        // A container bridged into the local network has no physical card but can still send, and the same goes for a Mac.
         return kind !== 'containers' ? [{ name, mac, cidr, isWireless: false, mayWake: undefined }] : []
       })
     })

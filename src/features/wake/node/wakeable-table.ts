@@ -1,4 +1,4 @@
-/** The records of the machines that may be woken. They are on disk, because membership forgets a machine that is away. */
+/** The records of the machines that may be woken. They are persisted, because membership forgets a machine that is offline. */
 
 import { z } from 'zod'
 import { encode, type PeerId } from '../../../base/index.ts'
@@ -12,7 +12,7 @@ const ITEM = z.tuple([z.string(), nodeRecordSchema])
 
 export class WakeableTable {
   private readonly context: WakeContext
-  /** At most one for each entry of the roster. */
+  /** At most one entry per machine in the roster. */
   private readonly known: Map<string, NodeRecord>
 
   constructor(context: WakeContext) {
@@ -50,7 +50,7 @@ export class WakeableTable {
   }
 }
 
-/** The fields that placement reads, as they would be without any work. Tasks therefore cause no writes. */
+/** The fields that placement reads, as on an idle machine, so that starting or ending a task causes no disk write. */
 function withoutWork(record: NodeRecord): NodeRecord {
   const { id, version, features, wake_cards, capabilities, gpus, amd_gpus, functions, path_names } = record
   const { remote_execute, remote_off, lending, fleet_role, provider } = record

@@ -39,7 +39,7 @@ export class Waker {
   private readonly sender: PacketSender
   private readonly timers: EndingScheduler
   private readonly startedAt: number
-  /** Both have at most one for each entry of the roster. */
+  /** `attempts` and `failures` have at most one entry per machine in the roster. */
   private readonly attempts = new Map<PeerId, Attempt>()
   private readonly failures = new Map<PeerId, Failure>()
 
@@ -81,7 +81,7 @@ export class Waker {
     if (this.of(peer)?.sleep.state === 'asleep') this.attemptFor(peer)
   }
 
-  /** The attempt goes on when its caller leaves. @throws CodedError `task.no_such_node`, `wake.*` */
+  /** The attempt continues if the caller disconnects. @throws CodedError `task.no_such_node`, `wake.*` */
   async wake(typed: string, report: (notice: WakeNotice) => Promise<void>): Promise<void> {
     const { registry, clock, self } = this.context
     const { peer, nodeId: node } = registry.find(typed)
@@ -137,7 +137,7 @@ export class Waker {
     return attempt
   }
 
-  /** Counts its polls instead of reading the clock, so that a suspend of this machine does not use up the time. */
+  /** Counts polls instead of reading the clock, so that a suspend of this machine does not consume the timeout. */
   private async run(peer: PeerId, attempt: Attempt): Promise<void> {
     const node = this.context.registry.nameOf(peer)
     let round = 0

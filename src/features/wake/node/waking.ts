@@ -19,13 +19,13 @@ import { Waker } from './waker.ts'
 export type WakeSettings = ValuesOf<typeof WAKE_SETTINGS>
 
 export interface WakeService {
-  /** Keeps this machine from counting as idle until `request` has settled, and settles like it. */
+  /** Keeps this machine from counting as idle until `request` settles. Rejects if `request` rejects. */
   during(request: Promise<void>): Promise<void>
   /** `undefined` unless this machine may be woken. */
   check(): Promise<WakeCheck | undefined>
 }
 
-/** @param save keeps a change, and returns the settings that are in force after it. */
+/** @param save persists a change, and returns the effective settings. */
 export function createWaking(
   context: WakeContext,
   initial: WakeSettings,
@@ -44,7 +44,7 @@ export function createWaking(
     const distinct = new Map(cards.recorded.map((card) => [card.name, card]))
     const states = [...distinct].map(async ([name, card]) => ({ name, state: await system.wakeOnLan(card) }))
     const suspendDeniedTo = idleMs() > 0 ? await system.suspendDeniedTo().catch(() => undefined) : undefined
-    // No hint can be written with names that a shell would not take as they are.
+    // The result is dropped if a name is not shell-safe, because hints put the names into shell commands.
     return wakeCheckSchema.safeParse({ cards: await Promise.all(states), suspendDeniedTo }).data
   }
 

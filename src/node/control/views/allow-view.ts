@@ -2,17 +2,17 @@
 import { z } from 'zod'
 import { list, text } from './fields.ts'
 
-/** Both are lists as a person has typed them, and may be empty. */
+/** Both fields are unparsed lists from the command line, and may be empty. */
 export const allowRequestSchema = z.object({ on: text, addresses: text })
 export type AllowRequest = z.infer<typeof allowRequestSchema>
 
 export const allowSchema = z.object({
-  /** The whole of `peer.on`. Empty when the node listens on `peer.host`. */
+  /** The complete value of `peer.on`. Empty when the node listens on `peer.host`. */
   on: list(text),
-  /** The entries that were given. */
+  /** The peer addresses from the request. */
   addresses: list(text),
   isChanged: z.boolean(),
-  /** False when a flag or variable of the node's start overrules `populi.toml`. */
+  /** False if a flag or environment variable with which the node was started overrides `populi.toml`. */
   isKept: z.boolean(),
 })
 export type AllowView = z.infer<typeof allowSchema>

@@ -1,4 +1,4 @@
-/** The events of a node, for its owner: written to a ring on disk, read with `populi events`. */
+/** A node's events: stored in a ring buffer on disk, and read with `populi events`. */
 import { z } from 'zod'
 import { EVENT_KINDS, type EventKind } from '../../../base/index.ts'
 import { absent, count, list, nodeIdField, number, text, unixMsField } from './fields.ts'
@@ -6,7 +6,7 @@ import { absent, count, list, nodeIdField, number, text, unixMsField } from './f
 const kind = z.enum(Object.keys(EVENT_KINDS) as EventKind[])
 
 export const eventSchema = z.object({
-  /** Rises by one with each event of this node, over restarts. */
+  /** Increases by one with each event of this node, and continues across restarts. */
   sequence: count,
   /** When it happened, by the clock of this node. */
   atUnixMs: unixMsField,
@@ -37,7 +37,7 @@ export const eventQuerySchema = z.object({
   /** Only events about this node. */
   node: absent(text),
   sinceUnixMs: absent(unixMsField),
-  /** Only the newest events that fit; 0: none that happened before the query. */
+  /** Return at most this many of the newest matching events. With 0, no past events are returned. */
   limit: count,
 })
 export type EventQuery = z.infer<typeof eventQuerySchema>

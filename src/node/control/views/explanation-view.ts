@@ -1,4 +1,4 @@
-/** The answer of `populi explain` and `populi run --dry-run`: how a task stands, and what placement says of every node now. */
+/** The result of `populi explain` and `populi run --dry-run`: a task's status, and the current placement verdict for each node. */
 import { z } from 'zod'
 import { absent, list, nodeIdField, number, optional, text } from './fields.ts'
 
@@ -7,15 +7,15 @@ const verdictSchema = z.object({
   eligible: z.boolean(),
   /** Codes of the reason vocabulary. */
   reasons: list(text),
-  /** The changes that would let the node take the task: one clause for each reason against it. */
+  /** What would have to change for the node to take the task: one clause per rejection reason. */
   conditions: list(text),
-  /** The points against an eligible node. One point is worth one running task. */
+  /** Penalty points of an eligible node; lower is better. One point equals one running task. */
   score: absent(z.object({ load: number, link: number, fit: number, owner: number })),
 })
 export type NodeVerdictView = z.infer<typeof verdictSchema>
 
 export const explanationSchema = z.object({
-  /** How the task stands and why, in a sentence. Absent when no task was submitted. */
+  /** The task's status and its cause, in one sentence. Absent when no task was submitted. */
   now: absent(text),
   /** How many waiting tasks come before this one. Absent when it does not wait. */
   ahead: absent(number),
@@ -26,7 +26,7 @@ export const explanationSchema = z.object({
   machines: optional(list(nodeIdField)),
   /** A code of the reason vocabulary. */
   reason: text,
-  /** Waiting can help: what stands in the way can pass by itself. */
+  /** True if the unmet constraints are temporary, so that waiting can help. */
   mayWait: z.boolean(),
   nodes: list(verdictSchema),
 })

@@ -1,4 +1,4 @@
-/** Expulsions as people see and give them. */
+/** Requests and results of `populi expel`. */
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { absent, count, list, nodeIdField, number, optional, text, unixMsField } from './fields.ts'
@@ -16,12 +16,12 @@ const takeover = absent(
   z.object({
     /** The machine with the newest copy of the state; absent when no machine that has one can be reached. */
     by: absent(nodeIdField),
-    /** The command was typed there. */
+    /** Whether the command was run on the machine `by`. */
     isHere: z.boolean(),
     /** All voters, and those of them that are expelled. */
     voters: names,
     lostVoters: names,
-    /** Machines that cannot be asked. They may still obey the old voters until they hear of the expulsion. */
+    /** Unreachable machines. They may still follow the old voters until they learn of the expulsion. */
     silent: names,
     /** How long tasks that were running may have to wait before they can start again. New ones do not wait. */
     waitMs: number,
@@ -43,19 +43,19 @@ export const expulsionPlanSchema = z.object({
       node: nodeIdField,
       self: z.boolean(),
       isOut: z.boolean(),
-      /** It may give orders and invite machines. */
+      /** Whether the machine may issue admin orders and invites. */
       isAdmin: z.boolean(),
       isVoter: z.boolean(),
       lastSeenAgoMs: absent(number),
       lastAddress: absent(text),
     }),
   ),
-  /** The other machines that joined in the last days. One of them may be the thief's. */
+  /** Other machines that joined in the last few days. If the expelled machine was stolen, one of them may belong to the thief. */
   newcomers: list(z.object({ node: nodeIdField, atUnixMs: unixMsField })),
-  /** Expelled machines that would belong to the mesh again, because only these machines have expelled them. */
+  /** Expelled machines that would be readmitted, because they were expelled only by the machines in this request. */
   returning: names,
   votes,
-  /** Voters that are off. If they are lost, too, they should be expelled together with the others. */
+  /** Voters that are offline. If they are permanently lost too, they should be expelled in the same request. */
   missingVoters: names,
   takeover,
 })
@@ -63,24 +63,24 @@ export type ExpulsionPlanView = z.infer<typeof expulsionPlanSchema>
 
 export const expulsionSchema = z.object({
   expelled: names,
-  /** Machines that have confirmed it. */
+  /** Machines that have acknowledged the expulsion. */
   confirmed: names,
-  /** Machines that are off or have not answered. They hear it when they meet another one. */
+  /** Machines that are offline or did not answer. They learn of the expulsion when they next connect to a peer. */
   silent: names,
-  /** Machines whose version of populi knows no expulsions, and which follow the order to retire instead. */
+  /** Machines whose version does not support expulsions. They follow a `retire` order instead. */
   outdated: names,
-  /** Running tasks of the expelled machines that end on this one. */
+  /** The number of the expelled machines' tasks that were running on this machine and are being stopped. */
   tasks: count,
-  /** Open invites, which are all void. */
+  /** The number of open invites, all of which are revoked. */
   invites: count,
   /** The longest time until tasks of the expelled machines can run elsewhere; 0 when they had none. */
   leasesEndInMs: number,
-  /** Orders of the expelled machines about others, which do not count any more. */
+  /** Admin orders that the expelled machines issued about other nodes, and that no longer apply. */
   orders: list(z.object({ node: nodeIdField, field: text })),
   returning: names,
-  /** `false`: no other machine has confirmed it, or the others cannot know which side to believe. */
+  /** False if no other machine has acknowledged the expulsion, or the others cannot decide which side to trust. */
   isHeard: z.boolean(),
-  /** Where to repeat the command in that case; `undefined`: on each of the other machines. */
+  /** Where to repeat the command if `isHeard` is false; `undefined`: on each of the other machines. */
   repeatOn: absent(nodeIdField),
   votes,
   missingVoters: names,

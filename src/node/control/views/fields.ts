@@ -7,14 +7,14 @@ export const number = z.number()
 export const count = z.int().nonnegative()
 export const list = <Item extends z.ZodType>(item: Item) => z.array(item).readonly()
 
-/** JSON has no `undefined`: an absent value crosses as `null`, so that programs that read `--json` find every field. */
+/** JSON has no `undefined`, so an absent value is sent as `null`. Programs that read `--json` then find every field. */
 export const absent = <Value extends z.ZodType>(schema: Value) =>
   schema.nullable().transform((value): z.output<Value> | undefined => value ?? undefined)
 
-/** The same for a field that may also be left out, because a node of an earlier version does not send it. */
+/** Like `absent`, but the field may also be missing, because older nodes do not send it. */
 export const optional = <Value extends z.ZodType>(schema: Value) => absent(schema).optional()
 
-/** The node has checked its ids before it sends them, so here their type is enough. */
+/** Brands an id after checking only its primitive type, because the node validates ids before it sends them. */
 const branded = <Id extends string | number>(schema: z.ZodType<string> | z.ZodType<number>) =>
   schema as unknown as z.ZodType<Id, Id>
 
@@ -25,6 +25,6 @@ export const scopeKeyField = branded<ScopeKey>(text)
 export const taskIdField = branded<TaskId>(text)
 export const leaseIdField = branded<LeaseId>(number)
 export const unixMsField = branded<UnixMs>(number)
-/** For requests, which come from people. */
+/** Stricter variants for requests, which contain user input. */
 export const requestedLeaseId = branded<LeaseId>(z.int().positive())
 export const requestedUnixMs = branded<UnixMs>(z.int().positive())

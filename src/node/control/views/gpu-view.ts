@@ -7,7 +7,7 @@ const nowSchema = z.object({
   gpuPercent: absent(count),
   temperatureC: absent(number),
   powerW: absent(count),
-  /** Why the device runs slower than it could. */
+  /** Why the device is throttled. */
   slowdowns: list(text),
   programs: list(z.object({ pid: count, name: absent(text), usedMib: absent(count) })),
   evidence: list(z.object({ reason: text, detail: text, atUnixMs: unixMsField })),
@@ -25,17 +25,17 @@ export const gpuSchema = z.object({
   /** The memory that a new task may use. */
   freeMib: count,
   state: text,
-  /** A code of the reason vocabulary. Absent when nothing keeps work from the device. */
+  /** Why the device takes no work, as a reason code. Absent when it is available. */
   reason: absent(text),
-  /** A task, or a program as `4242 blender`. */
+  /** What occupies the GPU: a task, or a program's pid and name, such as `4242 blender`. */
   heldBy: absent(text),
-  /** That is a program of the owner with less memory than `gpu.desktopMib`. */
+  /** True if `heldBy` is one of the owner's programs and uses less memory than `gpu.desktopMib`. */
   isHolderSmall: z.boolean().optional(),
   nvlinkGroup: absent(count),
   computeCapability: absent(text),
   /** The device has no memory of its own: the values are those of the machine's memory. */
   isSystemMemory: z.boolean().default(false),
-  /** Only the node itself knows this. */
+  /** Live metrics. Present only for the GPUs of the answering node. */
   now: absent(nowSchema),
 })
 export type GpuView = z.infer<typeof gpuSchema>
@@ -48,10 +48,10 @@ export const nodeGpusSchema = z.object({
   /** Versions of the NVIDIA driver, and of the newest CUDA that it supports. */
   driver: absent(text),
   cuda: absent(text),
-  /** Why a node that has GPUs, or says so, offers none. */
+  /** Why the node offers no GPUs although it has, or claims to have, some. */
   trouble: absent(text),
   gpus: list(gpuSchema),
-  /** Devices that no task can have: those of other makers, integrated ones beside a card, or those without a driver that could be asked. */
+  /** GPUs that tasks cannot use: from other vendors, integrated ones beside a discrete card, or without a driver that can be queried. */
   others: list(
     z.object({
       /** The source: `drm`, `nvidia-proc` or `metal`. Absent where only the number of devices is known. */
@@ -65,10 +65,10 @@ export type NodeGpusView = z.infer<typeof nodeGpusSchema>
 
 export const gpusSchema = list(nodeGpusSchema)
 
-/** As much of a uuid as tells it from the others, which is what NVIDIA's own tools take. */
+/** `uuid` may be any unambiguous prefix, as in NVIDIA's own tools. */
 export const releaseRequestSchema = z.object({ uuid: text.min(1) })
 
-/** Means of whole minutes, the oldest first; the last one is the current minute. Absent: the device slept, or the node was off. */
+/** Per-minute averages, oldest first, ending with the current minute. A value is absent if the device slept or the node was off. */
 export const hourSchema = z.object({
   gpuPercent: list(absent(number)),
   temperatureC: list(absent(number)),

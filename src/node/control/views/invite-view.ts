@@ -6,7 +6,7 @@ export const inviteRequestSchema = z.object({
   ttlMs: z.int().positive(),
   /** The rights of the new machine. The default is `admin`. */
   role: optional(z.enum(ROLES)),
-  /** How long it belongs to the mesh. By default, until it leaves or is expelled. */
+  /** How long the new machine stays in the mesh. By default, until it leaves or is expelled. */
   forMs: optional(z.int().positive().max(LIMITS.credentialValidityMs)),
   /** A present or former machine, whose role, fleet role and labels the new one gets. */
   like: optional(text),
@@ -18,7 +18,7 @@ export const inviteSchema = z.object({
   invite: text,
   expiresUnixMs: unixMsField,
   urls: list(text),
-  /** The settings that the request's `like` passes on. */
+  /** The settings copied from the machine named by the request's `like`. */
   like: optional(z.object({ role: z.enum(ROLES), labels: list(text), fleetRole: optional(text) })),
 })
 export type InviteView = z.infer<typeof inviteSchema>

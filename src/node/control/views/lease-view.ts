@@ -17,7 +17,7 @@ const leaseSchema = z.object({
   ttlMs: number,
   grantedUnixMs: unixMsField,
   renewals: count,
-  /** The lease was taken back, and its holder is ending the work. */
+  /** The lease has been revoked, and its holder is stopping the work. */
   revoked: z.boolean(),
 })
 export type LeaseView = z.infer<typeof leaseSchema>

@@ -8,7 +8,7 @@ export type LendRequest = z.infer<typeof lendRequestSchema>
 
 export const lendSchema = z.object({
   lends: z.boolean(),
-  /** Empty when `populi lend` decides, else the settings that decide instead, in one clause each. */
+  /** The settings that override `populi lend`, each as a human-readable clause. Empty if there are none. */
   because: list(text),
 })
 export type LendView = z.infer<typeof lendSchema>

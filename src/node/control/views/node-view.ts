@@ -23,14 +23,14 @@ const gpusWithheld = list(
     uuid: text,
     /** A code of the reason vocabulary. */
     reason: text,
-    /** The processes that use the device, or what the driver said. Only the node itself knows it. */
+    /** The processes that use the device, or the driver's message. Present only for the answering node's GPUs. */
     detail: absent(text),
     sinceUnixMs: unixMsField,
   }),
 )
 export type WithheldGpuView = z.infer<typeof gpusWithheld>[number]
 
-/** A node that was started before an update does not send them. */
+/** Defaults to empty, because a node that still runs an older version sends no labels. */
 const labels = list(text).default([])
 
 export const authoritySchema = z.object({
@@ -42,17 +42,17 @@ export const authoritySchema = z.object({
   voters: list(nodeIdField),
   /** Nodes that follow the log without a vote. */
   learners: list(nodeIdField),
-  /** The leader's advice about the voters, for people. Absent when there is nothing to recommend. */
+  /** The leader's human-readable advice about the voters. Absent when there is nothing to recommend. */
   advice: absent(text),
 })
 export type AuthorityView = z.infer<typeof authoritySchema>
 
 /** A current problem that a person can fix. It is listed only while it lasts. */
 export const bannerSchema = z.object({
-  /** A code of the reason vocabulary or of an error; `warning` for those of `populi status`. */
+  /** A reason code or an error code, or `warning` for the warnings of `populi status`. */
   code: text,
   node: absent(nodeIdField),
-  /** The device, the path or the clock that it is about. */
+  /** The affected device, path or clock. */
   subject: absent(text),
   schedule: optional(text),
   fault: text,
@@ -77,7 +77,7 @@ export const statusSchema = z.object({
   authority: authoritySchema,
   members: z.record(memberStatus, count).readonly(),
   unfinishedTasks: count,
-  /** Executions of this node's guardian. */
+  /** The number of executions running under this node's guardian process. */
   runningHere: count,
   remoteExecute: z.object({ enabled: z.boolean(), reason: text }),
   gpusWithheld,
@@ -98,12 +98,12 @@ const linkSchema = z.object({
   remoteAddress: absent(text),
   /** The better path that the connection had before. */
   downgradedFrom: absent(linkPath),
-  /** Round trip of this node's own probes, smoothed, and its variation. */
+  /** The smoothed round-trip time of this node's probes, and its variation. */
   rttMs: absent(number),
   rttVariationMs: absent(number),
-  /** Probes fail while other nodes reach it. `to_peer`: it does not hear this node; `from_peer`: this node does not hear it. */
+  /** Set when probes fail although other nodes reach the peer. It names the direction in which messages are lost. */
   fault: absent(z.enum(['to_peer', 'from_peer', 'both'])),
-  /** Short messages arrive there and long ones do not, so the MTU is wrong. Absent when that is not so. */
+  /** True if small messages reach the peer but large ones do not, which indicates a wrong MTU. Otherwise absent. */
   losesLong: optional(z.boolean()),
 })
 
@@ -111,12 +111,12 @@ const linkSchema = z.object({
 const nodeOrdersSchema = z.object({
   quarantined: z.boolean(),
   retired: z.boolean(),
-  /** By an order, or by the fleet role `legacy`. Absent when it is not. */
+  /** True if the node is frozen by an admin order or by the fleet role `legacy`. Otherwise absent. */
   frozen: optional(z.boolean()),
   maintenance: z.boolean(),
   maintenanceUntilUnixMs: absent(unixMsField),
   drainDeadlineUnixMs: absent(unixMsField),
-  /** The node's own record says the same: the orders have reached it, and `runningTasks` was counted after that. */
+  /** True once the node's own record reflects these orders, so `runningTasks` was counted after they arrived. */
   isFollowed: z.boolean(),
 })
 export type NodeOrdersView = z.infer<typeof nodeOrdersSchema>
@@ -125,54 +125,54 @@ export const nodeSchema = z.object({
   nodeId: nodeIdField,
   peerId: peerIdField,
   self: z.boolean(),
-  /** `legacy`: the node joined over HTTP. Nobody probes it; `lastSeenAgoMs` tells when it last spoke. */
+  /** `legacy`: the node joined over HTTP and is not probed; `lastSeenAgoMs` gives its last contact. */
   status: z.enum([...memberStatus.options, 'unseen', 'legacy']),
   incarnation: number,
-  /** It is gone, and the mesh may wake it. */
+  /** The node is offline, and the mesh may wake it. */
   isAsleep: optional(z.boolean()),
   /** Age of the last contact. Absent for `unseen`, and 0 for this node. */
   lastSeenAgoMs: absent(number),
   authority: z.enum(['leader', 'voter', 'learner', 'none']),
   /** Absent for an admin, which may do everything. */
   role: optional(z.enum(['worker', 'submitter'])),
-  /** Its setting `node.role`. */
+  /** The node's `node.role` setting. */
   fleetRole: optional(text),
-  /** Until when it belongs to the mesh. Absent when its invite has set no end. */
+  /** When the node's membership expires. Absent if its invite set no limit. */
   untilUnixMs: optional(unixMsField),
   remoteExecute: z.boolean(),
-  /** It is a Mac, which runs no commands. */
+  /** True for a Mac, which runs no commands. */
   runsNoCommands: optional(z.boolean()),
-  /** It sleeps and travels. */
+  /** The machine is expected to suspend and to change networks. */
   isLaptop: optional(z.boolean()),
   runningTasks: count,
-  /** Absent when an older node answers. Free memory is also absent while the machine is away. */
+  /** Absent when an older node answers. Free memory is also absent while the machine is offline. */
   cores: optional(count),
   freeMemoryBytes: optional(count),
-  /** The cores that the machine gives out, and how many of them tasks have reserved. Absent for older versions. */
+  /** The cores that the machine offers to tasks, and how many of them are reserved. Absent for older versions. */
   givenCores: optional(number),
   reservedCores: optional(number),
   addresses: list(text),
-  /** The names in its `[paths]`. */
+  /** The names in the node's `[paths]` table. */
   paths: optional(list(text)),
   labels,
   version: absent(text),
   /**
-   * Absent when all is well. `older`, `lost`: the disk has forgotten votes or log entries, and the node has no vote until the others have
-   * taken it back. `doubled`: two machines run with this identity.
+   * Absent when healthy. `older`, `lost`: the disk has lost votes or log entries, and the node cannot vote until it has rejoined the
+   * authority. `doubled`: two machines run with this identity.
    */
   disk: optional(z.enum(['older', 'lost', 'doubled'])),
   /**
-   * Features that the answering node knows and this one's version does not. `isNeeded`: the mesh uses them already, so the node is too old to
-   * take part until it is updated; else they stay off in the whole mesh. Absent when there are none.
+   * Features that the answering node supports and the listed node lacks; absent if none. If `isNeeded`, the mesh already uses them, so
+   * the listed node cannot take part until it is updated. Otherwise they stay disabled in the whole mesh.
    */
   update: optional(z.object({ isNeeded: z.boolean(), features: list(text) })),
-  /** The connection from this node. Absent for this node itself, and where nothing is known. */
+  /** The connection from the answering node. Absent for the answering node itself, or if unknown. */
   link: absent(linkSchema),
   orders: nodeOrdersSchema,
   gpusWithheld,
   /** How far its wall clock is ahead of the answering node's; negative: behind. Absent where they agree, or nothing is known. */
   clockAheadMs: number.optional(),
-  /** Why leases cannot rely on its boot clock: `wsl`, `unreliable` by its setting, or it was seen `behind` or `ahead`. */
+  /** Why leases cannot rely on the node's boot clock: `wsl`, configured as `unreliable`, or observed to run `behind` or `ahead`. */
   unreliableClock: text.optional(),
 })
 export type NodeView = z.infer<typeof nodeSchema>

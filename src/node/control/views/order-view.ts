@@ -1,4 +1,4 @@
-/** Admin orders as people see and give them. */
+/** Requests and views for admin orders. */
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { absent, list, nodeIdField, text, unixMsField } from './fields.ts'
@@ -15,7 +15,7 @@ export const orderSchema = z.object({
   untilUnixMs: absent(unixMsField),
   drainDeadlineUnixMs: absent(unixMsField),
   issuer: nodeIdField,
-  /** By the clock that was furthest ahead when the order was given. */
+  /** When the order was issued, by whichever clock was furthest ahead at the time. */
   givenUnixMs: unixMsField,
   /** In the answer to a new order: the other machines that have confirmed it, and those that have not. */
   confirmed: list(nodeIdField).optional(),
@@ -34,9 +34,9 @@ export const orderRequestSchema = z
     field,
     on: z.boolean(),
     reason: absent(text.min(1).max(LIMITS.orderReasonCharsMax)),
-    /** When a maintenance ends by itself. A span counts from now, by the clock of the node that gives the order. */
+    /** When maintenance ends automatically. `inMs` counts from the current time of the node that issues the order. */
     until: absent(z.union([z.object({ atUnixMs: z.int().positive() }), z.object({ inMs: span })])),
-    /** After this time a maintenance ends the work that still runs. */
+    /** The drain timeout: work that is still running after this time is stopped. */
     drainMs: absent(span),
   })
   .refine(

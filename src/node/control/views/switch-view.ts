@@ -8,7 +8,7 @@ export type SwitchName = (typeof SWITCH_NAMES)[number]
 const changeSchema = z.object({
   name: z.enum(SWITCH_NAMES),
   on: z.boolean(),
-  /** Only for `remote`: all machines of the mesh follow. */
+  /** Only for `remote`: applies the change to all machines of the mesh. */
   everywhere: optional(z.boolean()),
   /** Only for `remote`: running tasks end, too. */
   now: optional(z.boolean()),
@@ -26,7 +26,7 @@ export const switchesSchema = z.object({
   /** How the other machines have answered a change with `everywhere`. */
   told: absent(
     z.object({
-      /** Until the last machine that obeyed had answered. */
+      /** The time until the last machine that applied the change had answered. */
       tookMs: number,
       machines: list(
         z.object({

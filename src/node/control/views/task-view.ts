@@ -1,4 +1,4 @@
-/** Tasks as their owner sees them, and what a caller asks of them. */
+/** User-facing views of tasks, and the requests that create and control tasks. */
 
 import { z } from 'zod'
 import {
@@ -43,44 +43,45 @@ const fallback = z.enum(['local', 'none', 'wait'])
 
 const filesCount = { files: count, bytes: count }
 
-/** The state of the files that the command has made or changed in the uploaded folder. */
+/** The download state of the files that the command created or changed in the uploaded folder. */
 const downloadStateSchema = z.object({
-  /** `kept`: they wait at the node until `populi files ID --get` asks for them. `waiting`: they come when they can. */
+  /** `home`: downloaded. `kept`: held on the node until `populi files ID --get`. `waiting`: downloaded as soon as possible. */
   state: z.enum(['home', 'kept', 'waiting']),
   ...filesCount,
-  /** The largest 20 of them. */
+  /** The names of the 20 largest files. */
   names: list(text),
   /**
-   * Results that lie beside a file of the user under other names. `because`: `unseen` if the command has not seen that file, `kind` if it has put a folder in its place or the other way round, `steers` if
-   * it is read by populi or git, `name` if the disk cannot tell its name from that of another result, and absent if it was changed here as well.
-   * `isCollision`: that file is the result of another command.
+   * Conflicting results, saved under another name next to the user's file. `because` is `unseen` if the command never saw that file,
+   * `kind` if it replaced a file with a folder or vice versa, `steers` if populi or git reads the file, `name` if the file system cannot
+   * distinguish the name from another result's, and absent if the file also changed locally. `isCollision`: the existing file is another
+   * command's result.
    */
   beside: list(
     z.object({ path: text, as: text, because: optional(text), isCollision: optional(z.boolean()) }),
   ),
-  /** Texts to which others have appended lines too, and which now have all of them. */
+  /** Text files to which others also appended lines, merged to contain all of those lines. */
   merged: optional(list(text)),
   /** Conflicts that `beside` does not list. */
   moreBeside: optional(count),
   /** Results that were not written, because they would land in a repository or in a data directory. */
   refused: optional(list(text)),
-  /** Files that the command has deleted and that are still here. */
+  /** Files that the command deleted but that still exist locally. */
   stayed: list(text),
-  /** The time of this state. */
+  /** When this state was reached. */
   atUnixMs: optional(unixMsField),
-  /** Why they are not here yet. */
+  /** Why the files have not been downloaded yet. */
   error: optional(z.object({ code: text, message: text, hint: text })),
 })
 export type DownloadStateView = z.infer<typeof downloadStateSchema>
 
-/** Something in the folder that stays here. */
+/** A file or subfolder that is excluded from the upload. */
 const leftOutSchema = z.object({
   path: text,
   bytes: optional(count),
   because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
-  /** The file that names it. */
+  /** The ignore file that excludes the path. */
   by: optional(text),
-  /** Set for large results of earlier commands, which a command finds only on these machines. */
+  /** For a large result of an earlier command: the only machines on which it is available to commands. */
   madeOn: optional(list(text)),
 })
 export type LeftOutView = z.infer<typeof leftOutSchema>
@@ -91,14 +92,14 @@ const sentFolderSchema = z.object({
   leftOut: list(leftOutSchema),
   /** Files that are not in the snapshot of the task, and are sent as they are at the time of the upload. */
   unsaved: optional(z.object(filesCount)),
-  /** For people: how the files of the task will differ from what they may expect. */
+  /** Human-readable warnings about how the task's files will differ from what the user may expect. */
   warnings: optional(list(text)),
 })
 
-/** The worker fetches the image. `line` is the newest one of its container engine. */
+/** Progress of an image pull on the worker. `line` is the container engine's latest output line. */
 const pullSchema = z.object({ image: text, engine: text, line: text })
 
-/** How far the files have travelled: out to the worker, or home. */
+/** Progress of a file transfer: `out` is the upload to the worker, `home` the download of results. */
 const filesMovedSchema = z.object({
   way: z.enum(['out', 'home']),
   ...filesCount,
@@ -111,19 +112,19 @@ export const taskSchema = z.object({
   taskId: taskIdField,
   /** For a call of a function: the name of the function. */
   argv: list(text),
-  /** The name that its owner gave it. */
+  /** The name that the user gave the task. */
   name: optional(text),
   /** An attached task ends with the command that started it. A detached task (`populi submit`) goes on without one. */
   attached: z.boolean(),
   state: taskState,
   node: absent(nodeIdField),
   leaseId: absent(leaseIdField),
-  /** For a task on several machines: its task on each of them, by rank. Empty while it waits. */
+  /** For a group: its task on each machine, by rank. Empty while the group waits. */
   members: optional(list(z.object({ taskId: taskIdField, node: nodeIdField }))),
   ...LAUNCHER_FIELDS,
-  /** For a member: its array or group. */
+  /** The array or group that this task belongs to. */
   partOf: optional(taskIdField),
-  /** For an array: the numbers of its members. Only the view of one task says how many of the unfinished ones are `running`, and how many are bound to a machine that is `away`. */
+  /** For an array: counts of its members. Only the single-task view includes `running` and `away` (bound to an unreachable machine). */
   array: optional(
     z.object({
       size: count,
@@ -134,24 +135,24 @@ export const taskSchema = z.object({
       away: optional(count),
     }),
   ),
-  /** The machine that decides about the task. Absent: the machine that was asked. */
+  /** The machine that manages the task. Absent if that is the answering machine. */
   submitter: optional(nodeIdField),
-  /** For a task of a keeper: the machine on which it was typed. */
+  /** For a task handed to a keeper: the machine on which the user submitted it. */
   typedOn: optional(nodeIdField),
   /** The source of this view if it is not the submitter's journal: the `worker`, the `history`, or the `note` of a hand-over. */
   source: optional(z.enum(['worker', 'history', 'note'])),
-  /** For people: the task, the retry or the members that it waits for. */
+  /** A human-readable description of what the task waits for: another task, a retry, or its member tasks. */
   waits: optional(text),
   pull: optional(pullSchema),
   /** Why the task is bound to its node, as a code such as `named_node`. It then needs no lease authority, and does not move. */
   bound: optional(text),
   /** Since when the node of a bound task has been out of reach. */
   awaySinceUnixMs: optional(unixMsField),
-  /** The name of the schedule whose run it is. */
+  /** The name of the schedule that started the task. */
   schedule: optional(text),
-  /** The name of the model whose server or helper it is. */
+  /** The name of the model for which the task is the server or a helper. */
   model: optional(text),
-  /** The names of its secrets, each with its source: `shell`, `store`, the path of an env file, or an empty text if it cannot be read again. */
+  /** The source of each secret, by name: `shell`, `store`, the path of an env file, or empty if the secret cannot be read again. */
   secrets: optional(z.record(text, text).readonly()),
   /** Whether the command has a terminal. */
   terminal: optional(z.boolean()),
@@ -161,11 +162,11 @@ export const taskSchema = z.object({
   endedUnixMs: absent(unixMsField),
   exitCode: absent(number),
   signal: absent(text),
-  /** Why the task could not run or was ended, for people. */
+  /** A human-readable reason why the task could not run or was stopped. */
   error: absent(text),
   /** The code of `error` when the command could not be started, such as `exec.not_found`. */
   errorCode: optional(text),
-  /** The processes that the command had left running at its end, and that were ended for this reason. */
+  /** Processes that were killed because they were still running when the command exited. */
   left: optional(list(z.object({ pid: number, command: text }))),
   /** Resource usage of the last attempt. For an array: the CPU time of all members, and the highest peaks among them. A peak is missing if the command was too short to measure it. */
   usage: optional(
@@ -174,13 +175,13 @@ export const taskSchema = z.object({
   /** The task has ended, but nothing proves that all of its processes have. `error` names them, if they are known. */
   mayBeRunning: optional(z.literal(true)),
   /**
-   * In the answer to `submit`, when the task stops while this node sleeps or is off: it runs here, it waits here for a place, or
-   * the voters have no majority without this node, so that nobody else can renew the task's lease.
+   * In the reply to `submit`: why the task stops if this node sleeps or is off. It runs here, it is queued here, or the voters have no
+   * majority without this node, so that its lease cannot be renewed.
    */
   needsThisNode: optional(z.enum(['runs_here', 'waits_here', 'only_voter'])),
   /** In the answer to `submit`: why no keeper has taken a task that needs this machine. */
   noKeeper: optional(text),
-  /** With `only_voter`: when this node sleeps for longer, the other one has to end the task. */
+  /** With `only_voter`: if this node sleeps for longer than this, the worker must stop the task. */
   endsWithinMs: optional(count),
   /** The folder that is uploaded with the command. */
   folder: optional(
@@ -188,13 +189,13 @@ export const taskSchema = z.object({
       path: text,
       /** In the answer to `submit`. */
       sent: optional(sentFolderSchema),
-      /** `home` is about the keeper's copy of the folder. */
+      /** True if `home` describes the download into the keeper's copy of the folder. */
       isCopy: optional(z.boolean()),
-      /** It has `--delete`. */
+      /** Whether the task was submitted with `--delete`. */
       deletes: optional(z.boolean()),
       /** The subfolder in which the command starts. */
       inside: optional(text),
-      /** While files travel. */
+      /** Present during an upload or download. */
       moved: optional(filesMovedSchema),
       home: optional(downloadStateSchema),
       /** The commit that was checked out, and whether tracked files differed from it. */
@@ -203,13 +204,16 @@ export const taskSchema = z.object({
       checkpoint: optional(
         z.object({ path: text, atUnixMs: unixMsField, home: optional(downloadStateSchema) }),
       ),
-      /** The files of the last attempt that was interrupted, if the task has ended without any others. For an array: those of its members, of which `expected` will deliver by themselves. */
+      /**
+       * Files not yet downloaded from the last interrupted attempt, if the task ended without other results. For an array: the files of
+       * its members, of which `expected` will deliver theirs automatically.
+       */
       unfetched: optional(z.object({ node: nodeIdField, ...filesCount, expected: optional(count) })),
-      /** For people: how the files of its attempts have differed from what they may expect. */
+      /** Human-readable warnings about how the attempts' files differed from what the user may expect. */
       warnings: optional(list(text)),
-      /** The first and last ids of the tasks whose results it gets through `--after`. */
+      /** Id ranges (first, last) of the tasks whose results this task receives through `--after`. */
       after: optional(list(z.tuple([number, number]).readonly())),
-      /** Files that the command has written and that stay in the copy, because they are `machine`, `kept`, `leads_out`, `too_deep` or `outside`. */
+      /** Files that the command wrote but that are not downloaded. `because` is `machine`, `kept`, `leads_out`, `too_deep` or `outside`. */
       stays: optional(list(z.object({ path: text, because: text }))),
     }),
   ),
@@ -224,7 +228,7 @@ const stateFields = {
   node: absent(nodeIdField),
   leaseId: absent(leaseIdField),
   reason: absent(text),
-  /** One sentence for people. */
+  /** One human-readable sentence. */
   detail: absent(text),
 }
 
@@ -246,7 +250,7 @@ export const taskDetailSchema = taskSchema.extend({
   timeoutMs: absent(number),
   deadlineUnixMs: absent(unixMsField),
   traceparent: absent(text),
-  /** How often the task was offered to a node, this one included. */
+  /** How many times the task was offered to a node, including this node. */
   attempts: count,
   /** How often a process was started for the task, as far as this node was told. */
   starts: count,
@@ -261,7 +265,7 @@ export const taskDetailSchema = taskSchema.extend({
       z.object({
         attempt: count,
         node: nodeIdField,
-        /** How it ended, for people. Absent until its node has reported that. */
+        /** A human-readable description of how the attempt ended. Absent until its node has reported the end. */
         end: optional(text),
         exitCode: optional(number),
         files: optional(z.object(filesCount)),
@@ -270,9 +274,9 @@ export const taskDetailSchema = taskSchema.extend({
       }),
     ),
   ),
-  /** Everything that the task has printed. */
+  /** The total size of the task's output. */
   outputBytes: count,
-  /** The newest part of the output, which this node still keeps. */
+  /** The size of the most recent output that this node still stores. */
   outputBytesKept: count,
 })
 export type TaskDetailView = z.infer<typeof taskDetailSchema>
@@ -283,10 +287,10 @@ interface OutputEvent {
   readonly chunk: Uint8Array
 }
 
-/** The events of `run` that cross as JSON. Output has frames of its own. */
+/** The events of `run` that are sent as JSON. Output is sent in separate raw frames. */
 export const runEventSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('state'), taskId: taskIdField, ...stateFields }),
-  /** With `isNodeStopping`, a cancel may be that of the node, and not of a user. */
+  /** If `isNodeStopping` is set, a cancellation may have been caused by the node's shutdown rather than by a user. */
   z.object({ type: z.literal('result'), task: taskSchema, isNodeStopping: optional(z.boolean()) }),
   /** The files that are uploaded with the command, and those that are left out. */
   sentFolderSchema.extend({ type: z.literal('folder') }),
@@ -299,13 +303,13 @@ export const runEventSchema = z.discriminatedUnion('type', [
 ])
 export type RunEvent = z.infer<typeof runEventSchema> | OutputEvent
 
-/** The same for `logs`: this many bytes before the next output are no longer kept. */
+/** The only JSON event of `logs`: this many bytes before the next output are no longer stored. */
 export const logEventSchema = z.object({
   type: z.literal('missing'),
   bytes: count,
   /** See `tellsPosition`. */
   position: optional(count),
-  /** The worker answers, and has sent these bytes to this machine, which is away. */
+  /** Set when the worker answers: the unreachable machine to which it has already sent the missing bytes. */
   keptOn: optional(nodeIdField),
 })
 export type LogEvent = z.infer<typeof logEventSchema> | OutputEvent
@@ -336,11 +340,11 @@ const indicesSchema = z
 const arraySchema = z
   .object({
     indices: indicesSchema,
-    /** Absent: the members take what is free. */
+    /** How many array members may run at once. Absent: as many as free resources allow. */
     atOnce: optional(count.min(1).max(LIMITS.arrayAtOnceMax)),
     /** For each index from 1, the text that replaces `{}` in the command. */
     lines: optional(z.array(withoutNul.min(1)).max(LIMITS.arrayMembersMax).readonly()),
-    /** For each index from 1, the node that runs the member. */
+    /** For each index from 1, the node that runs that array member. */
     machines: optional(z.array(nodeIdField).max(LIMITS.arrayAtOnceMax).readonly()),
   })
   .refine(
@@ -352,7 +356,7 @@ const arraySchema = z
   )
 
 export const runRequestSchema = z.object({
-  /** The owner's name for the task, for lists. Other machines see it. Absent: they see the name of its program. */
+  /** The task's name in lists, which other machines can see. Absent: they see the program's name. */
   name: optional(withoutNul.min(1).max(LIMITS.taskNameCharsMax)),
   /** Program and arguments; at least one. */
   argv: z
@@ -366,16 +370,16 @@ export const runRequestSchema = z.object({
   env: z.record(variableName, withoutNul).readonly(),
   /** Further variables, with the source of each value: `store` for `populi secret`, `shell`, or the path of an env file. */
   secrets: optional(z.record(secretName, withoutNul).readonly()),
-  /** The values of those that are not in this node's store. They never enter a record. */
+  /** The values of the secrets that are not in this node's store. They are never written to a record. */
   secretValues,
   /** Run on this node and on no other. Absent: on any eligible other node, else here. */
   on: absent(text),
   /** The command runs on this many machines at once. `on` then names them, separated by commas. */
   machines: optional(count.min(2).max(LIMITS.groupMachinesMax)),
   ...LAUNCHER_FIELDS,
-  /** The hardware that the task needs, and how it waits for a place. */
+  /** The task's hardware requirements and queueing options. */
   demand: optional(demandSchema),
-  /** The task is refused if it would bring the unfinished tasks whose sessions begin with `prefix` above `max` GPUs. Only for `submit`. */
+  /** GPU quota: the task is refused if unfinished tasks of sessions starting with `prefix` would then exceed `max` GPUs. Only for `submit`. */
   sessionGpus: optional(z.object({ prefix: text, max: count })),
   /** The command is ended after running for this long. */
   timeoutMs: absent(z.int().positive().max(LIMITS.commandTimeoutMsMax)),
@@ -387,11 +391,11 @@ export const runRequestSchema = z.object({
   keeper: optional(text.min(1).max(LIMITS.idBytesMax)),
   /** The W3C Trace Context of the caller. Without a valid one, a trace begins with the task. */
   traceparent: optional(text.max(LIMITS.traceparentCharsMax)),
-  /** The task is not started after this time, and is ended when it comes. */
+  /** The task is not started after this time, and is stopped if it is still running then. */
   deadlineUnixMs: optional(requestedUnixMs),
   /** How often a command that fails is repeated. This field and the next are only for `submit`. */
   retries: optional(count.max(LIMITS.retriesMax)),
-  /** Tasks of this node that must have completed first, or with `anyEnd` have ended. */
+  /** Tasks of this node that must succeed first. With `anyEnd`, any outcome is enough. */
   after: optional(
     z
       .array(z.object({ taskId: taskIdField, anyEnd: z.boolean() }))
@@ -401,7 +405,7 @@ export const runRequestSchema = z.object({
   array: optional(arraySchema),
   /** Standard input follows in a call of its own. Only for `run`. */
   input: optional(z.boolean()),
-  /** The execution of another task, in whose folder and environment the command runs: `execution` of its detailed view. */
+  /** Runs the command in the folder and environment of another task. The value is `execution` from that task's detailed view. */
   inside: optional(text.max(LIMITS.idBytesMax)),
   /** The command gets a terminal for these of its streams, and starts only once. Only for `run`. */
   terminal: optional(windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1) })),
@@ -409,25 +413,25 @@ export const runRequestSchema = z.object({
   folder: optional(
     z.object({
       path: withoutNul.min(1),
-      /** Paths in it that are uploaded although a `.gitignore` names them. */
+      /** Paths in the folder that are uploaded even if a `.gitignore` excludes them. */
       also: z.array(withoutNul).readonly(),
-      /** The same for paths that need not exist. */
+      /** Like `also`, but the paths need not exist. */
       alsoIfThere: optional(z.array(withoutNul).readonly()),
-      /** Paths in it that stay on the worker: they are neither uploaded, deleted nor downloaded. */
+      /** Paths in the folder that stay on the worker: they are not uploaded, deleted or downloaded. */
       keep: optional(z.array(withoutNul.min(1)).max(LIMITS.keptPathsMax).readonly()),
       /** Where in the folder the command starts. Absent: in the folder itself. */
       inside: optional(withoutNul.min(1)),
-      /** A shell command that prepares the copy. It runs when it or one of these files has changed there. */
+      /** A shell command that prepares the worker's copy. It reruns when the command or one of the `when` files has changed. */
       setup: optional(z.object({ run: withoutNul.min(1), when: z.array(withoutNul).readonly() })),
-      /** Where in it the command keeps its checkpoints. */
+      /** The path within the folder where the command writes its checkpoints. */
       checkpoint: optional(withoutNul.min(1)),
       /** Whether files that the command deletes are deleted here as well. */
       deletes: z.boolean(),
-      /** Each attempt and member takes the folder as it is then. */
+      /** Each attempt and array member gets the folder's current contents instead of a snapshot. */
       followsEdits: optional(z.boolean()),
-      /** The members of an array on one machine use one copy. */
+      /** Array members on the same machine share one copy of the folder. */
       isShared: optional(z.boolean()),
-      /** From `POST /v1/snapshots`. The tasks that name it have the same files, like the members of an array. Only for `run`. */
+      /** A snapshot id from `POST /v1/snapshots`. Tasks that use it get the same files, as array members do. Only for `run`. */
       snapshot: optional(taskIdField),
     }),
   ),
@@ -438,13 +442,13 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   readonly mayBind?: boolean | undefined
   /** Set by the node for the server or a helper of this model. */
   readonly model?: string | undefined
-  /** Set by a keeper. */
+  /** Set by a keeper: the machine on which the user submitted the task. */
   readonly typedOn?: NodeId | undefined
-  /** Set by a keeper whose `folder` is a copy of this one. */
+  /** Set by a keeper: identifies the original of which `folder` is a copy. */
   readonly copyOf?: { readonly owner: PeerId; readonly workspace: string } | undefined
-  /** Chosen before the task, because its folder is scanned first, or by the machine that hands it over. */
+  /** Ids assigned before the task exists: because its folder is scanned first, or by the machine that hands the task over. */
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey: string } | undefined
-  /** The tasks in `--after`, if they may be those of other machines. */
+  /** The tasks named in `--after`, when they may belong to other machines. */
   readonly tasksBefore?: readonly TaskView[] | undefined
   /** The size of `folder`, after a scan of it. */
   readonly folderBytes?: number | undefined
@@ -467,7 +471,7 @@ export const cancelOptionsSchema = z.object({
 })
 export type CancelOptions = z.infer<typeof cancelOptionsSchema>
 
-/** The address of the call names the task. */
+/** The task id is in the call's URL path. */
 export const logRequestSchema = z.object({
   /** The output of this earlier attempt alone. */
   attempt: optional(count),
@@ -476,7 +480,7 @@ export const logRequestSchema = z.object({
   /** With `members`: each line begins with the name of its member. */
   labels: optional(z.boolean()),
   follow: z.boolean(),
-  /** The first event has the position at which the output begins, so that the reader can continue at another machine. */
+  /** Makes the first event report the output's start position, so that the reader can resume on another machine. */
   tellsPosition: optional(z.boolean()),
   /** Only the newest part, or what follows after a position. Absent: everything that is kept. */
   tail: absent(

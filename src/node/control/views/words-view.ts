@@ -4,7 +4,7 @@ import { absent, list, text, unixMsField } from './fields.ts'
 export const wordsRequestSchema = z.object({
   /** An invite that this node has made. */
   invite: text,
-  /** `true` for the first call. The following ones ask how it stands, and get new words for those that were void because of wrong guesses. */
+  /** True for the first call. Later calls poll the status, and get new words if wrong guesses have invalidated the old ones. */
   isNew: z.boolean(),
 })
 export type WordsRequest = z.infer<typeof wordsRequestSchema>
@@ -16,7 +16,7 @@ export const wordsSchema = z.object({
   /** The machine that has joined with the invite. */
   joined: absent(text),
   expiresUnixMs: unixMsField,
-  /** The addresses that a person types on a machine that does not find this one. */
+  /** Addresses for the user to enter if the joining machine cannot discover this one. */
   addresses: list(text),
 })
 export type WordsView = z.infer<typeof wordsSchema>

@@ -9,7 +9,7 @@ import { type Answer, call } from '../calls.ts'
 import { useLive } from '../live.ts'
 import { ACROSS_MESH, bytesOf, Output, SLOW_TIMEOUT_MS, save } from './parts.tsx'
 
-/** The newest few are shown without a click, unless they are tables or would cost a phone much. */
+/** The newest few artifacts are expanded by default, unless they are tables or too large for a phone. */
 const UNFOLDED_MAX = 4
 const UNFOLDED_BYTES_MAX = MiB
 const TEXT_BYTES_MAX = 256 * KiB

@@ -14,7 +14,7 @@ const COLOURS = ['cyan', 'orange', 'green', 'purple', 'red', 'dim']
 /** The coordinates of the chart run from 0 to this. */
 const SIDE = 1000
 const INTERVALS_MAX = 6
-/** A value that lies on a tick must not add another one through a rounding error. */
+/** Tolerance that keeps rounding errors from adding a tick when a value lies exactly on one. */
 const ROUNDING = 1e-9
 const HOW =
   'No curve was found. A task has one if it prints lines such as `step 10 loss 0.31`, or writes a CSV or JSONL file into `$POPULI_ARTIFACTS`.'

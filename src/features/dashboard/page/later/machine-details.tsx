@@ -1,4 +1,4 @@
-/** An opened machine: its facts, the last hour of its GPUs, and what happened to it. */
+/** The details dialog of a machine: its properties, GPU charts for the last hour, and events. */
 
 import type { VNode } from 'preact'
 import { eventSentence, sentenceOf } from '../../../../cli/render/index.ts'

@@ -1,4 +1,4 @@
-/** The end of a task's output, with a search in all of it and a download. */
+/** Shows the tail of a task's output, with search and download for the full output. */
 
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'

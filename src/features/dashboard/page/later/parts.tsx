@@ -1,17 +1,17 @@
-/** Small parts of the details and the further views. */
+/** Small components shared by the details dialogs and the other on-demand views. */
 import type { ComponentChildren, VNode } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { ServerProblem } from '../banners.tsx'
 import type { Failure } from '../calls.ts'
 
-/** The largest artifact over a slow mobile link. */
+/** Long enough to download the largest artifact over a slow mobile link. */
 export const SLOW_TIMEOUT_MS = 120_000
-/** The node waits for machines that do not answer, once for each thing that it asks about a task. */
+/** A long timeout, because each of the node's queries about a task may wait for unresponsive machines. */
 export const ACROSS_MESH = { timeoutMs: 20_000 }
 /** A search begins when the user has stopped typing for this long. */
 const TYPING_MS = 300
 
-/** An error of the node. The page as a whole says when the node does not answer. */
+/** Shows errors returned by the node. Connection failures are skipped, because the page already shows them. */
 export const Refusal = ({ failure }: { failure: Failure | undefined }): VNode => (
   <ServerProblem failure={failure?.code === undefined ? undefined : failure} />
 )
@@ -34,7 +34,7 @@ export function save(name: string, pieces: Uint8Array<ArrayBuffer>[]): void {
   setTimeout(() => URL.revokeObjectURL(href), SLOW_TIMEOUT_MS)
 }
 
-/** Names and values. A missing value takes no line. */
+/** A list of names and values. Entries without a value are omitted. */
 export function Facts({ of }: { of: Readonly<Record<string, ComponentChildren>> }): VNode {
   const known = Object.entries(of).filter(([, value]) => value !== undefined && value !== '')
   return (
@@ -67,7 +67,7 @@ export function History({ of }: { of: readonly (readonly [atUnixMs: number, text
   )
 }
 
-/** The first line of an opened machine or task. @param children its buttons. */
+/** The title row of a details dialog. @param children its buttons. */
 export function Heading({ title, children }: { title: string; children?: ComponentChildren }): VNode {
   return (
     <form method="dialog" class="heading">
@@ -80,10 +80,10 @@ export function Heading({ title, children }: { title: string; children?: Compone
   )
 }
 
-/** A reader who is this near to the end of the output wants to follow it. */
+/** The output auto-scrolls while the scroll position is this close to the bottom. */
 const AT_END_PIXELS = 24
 
-/** Follows the end. The text stands still while a person has scrolled up or has selected a part of it. */
+/** Auto-scrolls to new output. Updates pause while the user has scrolled up or selected text. */
 export function Output({ text, follows = true }: { text: string; follows?: boolean }): VNode {
   const element = useRef<HTMLPreElement>(null)
   useLayoutEffect(() => {

@@ -7,7 +7,7 @@ import { Sentence, Tags } from '../parts.tsx'
 import { Reasons } from '../tasks.tsx'
 import { Refusal } from './parts.tsx'
 
-/** Each poll of the models asks every model server. */
+/** Polled rarely, because each poll queries every model server. */
 const MODELS_POLL_MS = 10_000
 
 export function Schedules(): VNode {

@@ -1,4 +1,4 @@
-/** An opened task of any machine. */
+/** The details dialog for a task on any machine. */
 
 import type { VNode } from 'preact'
 import { commandLine } from '../../../../base/index.ts'

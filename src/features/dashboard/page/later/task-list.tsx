@@ -80,7 +80,7 @@ export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNo
   if (value === undefined) return <Refusal failure={failure} />
   const { tasks, next, unasked } = value
   const older = (): void => {
-    // A second click may come before the page that the first one asked for.
+    // Ignore a second click that arrives before the next page has loaded.
     if (next !== undefined && next.taskId !== cursors.at(-1)?.taskId) setCursors([...cursors, next])
   }
   return (
@@ -118,7 +118,7 @@ export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNo
 
 interface RowProps extends ListProps {
   readonly task: PageCalls['tasks']['gets']['tasks'][number]
-  /** It is listed below its array, which says what all members have in common. */
+  /** The row is nested under its array, whose row already shows what the array members share. */
   readonly isMember: boolean
 }
 

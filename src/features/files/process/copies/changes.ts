@@ -33,7 +33,7 @@ import type { Focus } from './copy-record.ts'
 
 /** The copy as it was when the command began. */
 export interface Before {
-  /** The files and links that were placed in it. */
+  /** The files and links that were transferred into the copy. */
   readonly placed: ReadonlyMap<string, Stamps>
   readonly folders?: readonly string[]
   /** The paths of `--keep`. */
@@ -41,16 +41,16 @@ export interface Before {
   /** Paths that earlier commands have left there. Only what this command changes in them is a result. */
   readonly kept?: readonly string[]
   readonly beganMs?: number | undefined
-  /** Nothing else has changed. */
+  /** If set, only these paths can have changed. */
   readonly focus?: Focus | undefined
-  /** How many names are examined in a folder that stays. */
+  /** The maximum number of entries checked for writes in a folder that stays on the worker. */
   readonly probesMax?: number
 }
 
 interface Changes {
-  /** In the order of a walk, with the folders above them. */
+  /** The changed entries and their ancestor folders, in walk order. */
   readonly entries: Entry[]
-  /** The files and links that were placed, and are there no more or have changed. */
+  /** The transferred files and links that were deleted or changed. */
   readonly gone: Set<string>
   /** The folders that were examined. */
   readonly entered: ReadonlySet<string>
@@ -60,7 +60,7 @@ interface Changes {
 interface Scope {
   /** Only this folder is examined. */
   readonly below?: string
-  /** Nothing of the command is left, so permissions and names may be corrected. */
+  /** All processes of the command have exited, so permissions and names may be corrected. */
   readonly hasEnded?: boolean
 }
 
@@ -158,7 +158,7 @@ class Scan {
     if (this.isWritten(path)) this.stays.push({ path, because })
   }
 
-  /** Examines the names that are nearest to the top. */
+  /** Whether the command wrote at or below `root`. Checks a limited number of entries, breadth first. */
   private isWritten(root: string): boolean {
     const paths = [root]
     for (const path of paths) {
@@ -180,10 +180,10 @@ class Scan {
     return tryRead(() => readdirSync(`${this.folder}/${path}`, { withFileTypes: true })) ?? []
   }
 
-  /** Sorted by UTF-16 code units. Names that are not valid UTF-8 cannot be transferred, so these files get others. */
+  /** Sorted by UTF-16 code units. Files whose names are not valid UTF-8 cannot be transferred, so they are renamed. */
   private namesIn(path: string): Pick<Dirent, 'name' | 'isDirectory'>[] {
     const location = `${this.folder}/${path}/`
-    // A command may leave folders behind from which nothing can be moved.
+    // A command may leave read-only folders, out of which no file could be moved.
     if (this.hasEnded) makeWritable(location)
     const names = this.before.focus?.namesIn(path)
     if (names)
@@ -203,7 +203,6 @@ class Scan {
   }
 }
 
-/** The folders among the entries that have nothing in them. */
 export function emptyFolders(entries: readonly Entry[]): number {
   return entries.filter(
     ({ kind, path }, at) => kind === 'folder' && parentOf(entries[at + 1]?.path ?? '') !== path,
@@ -233,7 +232,7 @@ export function collectResults(
     staysIn(folder, path) && statIfExists(`${folder}/${path}`)?.isDirectory() === true
   for (const path of (before.folders ?? []).toSorted().reverse())
     if (!entered.has(path) && !path.split('/').some(isRepositoryName) && !isFolder(path)) gone.add(path)
-  // The submitter removes a folder with its last file, unless it is among the results.
+  // The submitter removes a folder when its last file is deleted, unless the folder is among the results.
   for (const path of foldersAbove(gone)) if (isFolder(path)) mkdirSync(`${into}/${path}`, { recursive: true })
   const entries = walk(into)
   for (const { kind, path } of entries) if (kind !== 'folder') gone.delete(path)

@@ -1,6 +1,6 @@
 /**
- * Records the files of a copy: one whole tree, and the differences that array members have got since. Between members the copy is
- * watched, so that each of them costs only what has changed, and not a scan of the whole folder.
+ * Records the files of a folder copy: one full tree, plus the deltas that later array members received. The copy is watched between array
+ * members, so that each handles only what has changed instead of scanning the whole folder.
  */
 
 import { appendFileSync, readdirSync, type Stats } from 'node:fs'
@@ -65,7 +65,7 @@ export class CopyRecord {
     return this.all.get(path)?.tree.find(path)
   }
 
-  /** The stamps of the files and links, and the folders. @param paths only these. */
+  /** Returns the folders, and the stamps of the files and links. @param paths limits the result to these paths. */
   list(paths: Iterable<string> = this.all.keys()): { placed: Map<string, Stamps>; folders: string[] } {
     const found = [...paths].flatMap((path) => this.all.get(path) ?? [])
     const stamps = found.map(({ entry, tree, index }) => [entry.path, tree.localAt(index)] as const)
@@ -79,13 +79,13 @@ export class CopyRecord {
     return [...lacking].flatMap((path) => all.get(path)?.entry ?? [])
   }
 
-  /** @returns the paths that may differ from the record, with `more` and the folders above; `undefined` if any may. */
+  /** @returns the paths that may differ from the record, plus `more` and their ancestor folders; `undefined` if a full scan is needed. */
   focus(more: readonly string[] = []): Focus | undefined {
     const at = (path: string): Stats | undefined =>
       tryRead(() => statIfExists(`${this.workspace.folder}/${path}`))
     const changed = this.watch?.read()
     for (const path of changed ?? []) this.doubted.add(path)
-    // A write through one name of a file is not reported for its other names.
+    // A write through one hard link is not reported for the file's other links.
     const hasLinks = [...(changed ?? [])].map(at).some((stats) => stats?.isFile() === true && stats.nlink > 1)
     if (changed === undefined || hasLinks || this.doubted.size > LIMITS.watchedPathsMax)
       return void this.unwatch()
@@ -98,7 +98,7 @@ export class CopyRecord {
     }
   }
 
-  /** The copy is as the record says. @param entries those that were placed last. */
+  /** Starts watching a copy that matches the record. @param entries the entries that were transferred last. */
   watchFrom(entries: readonly Entry[]): void {
     const { folder } = this.workspace
     const folders = ['', ...entries.flatMap(({ kind, path }) => (kind === 'folder' ? path : []))].filter(
@@ -115,7 +115,7 @@ export class CopyRecord {
       for (const name of readdirSync(`${folder}/${path}`)) this.doubted.add(join(path, name))
     }
     for (const path of this.watch.read() ?? []) this.doubted.add(path)
-    // Folders of this machine are not watched, and a marker such as `CACHEDIR.TAG` decides about its neighbours.
+    // Machine-specific folders are rechecked because they are not watched, and markers such as `CACHEDIR.TAG` because they affect siblings.
     for (const path of this.doubted)
       if (all.has(path) ? !isMachineFolder([nameOf(path)]) : !statIfExists(`${folder}/${path}`))
         this.doubted.delete(path)
@@ -153,6 +153,6 @@ export class CopyRecord {
 
 export interface Focus {
   readonly paths: string[]
-  /** Those of the paths that exist directly in a folder, or `undefined` if all of its names matter. */
+  /** The names from `paths` that exist directly in a folder, or `undefined` if the whole folder must be read. */
   readonly namesIn: (folder: string) => string[] | undefined
 }

@@ -1,4 +1,4 @@
-/** Makes the copy of a folder equal to the tree of its user, apart from what stays on this machine. */
+/** Synchronises a folder copy with the user's tree, except for the paths that stay on this machine. */
 
 import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats } from 'node:fs'
 import { CodedError, MiB, sizeText } from '../../../../base/index.ts'
@@ -60,9 +60,9 @@ interface Filling {
   readonly from: Source
   /** The revision of an attempt that is resumed. */
   readonly revision: string | undefined
-  /** More members of its array may follow. */
+  /** The command is an array member, so more members of the array may follow. */
   readonly isMember: boolean
-  /** Puts back those of the wanted files that wait among the results of this machine. */
+  /** Moves wanted files back into the copy from the results that this machine holds. */
   readonly fetch: (wanted: PlacedTree) => void
   readonly preload: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
 }
@@ -75,7 +75,7 @@ export async function fillCopy(filling: Filling, running: Running): Promise<Fill
   using transfer = await Transfer.open(filling.from, record.whole, running, wishes)
   const { placed, deleted, about: { keep = [], git, newer = [], isPartial = false } = {} } = transfer.told
   const copy = new Copy(workspace, keep)
-  // A few small files are sent sooner than they are found here.
+  // Transferring a few small files is faster than searching for them locally.
   const searches = !isPartial || sizeOf(placed.entries).bytes >= MiB
   const focus = isPartial ? record.focus([...placed.entries.map(({ path }) => path), ...deleted]) : undefined
   if (isPartial && focus === undefined) throw new CodedError('net.files_interrupted')
@@ -110,7 +110,7 @@ export async function fillCopy(filling: Filling, running: Running): Promise<Fill
   return { folder, ...moved, ...(git && { git }), ...(notices.length > 0 && { notices }) }
 }
 
-/** Python knows a source by its size and its time in whole seconds, and two branches can take turns faster than that. */
+/** Python validates cached bytecode by the source's size and mtime in whole seconds, and two branches can alternate faster than that. */
 function removeBytecode(folder: string, { files }: FolderChanges, record: CopyRecord): void {
   const caches = files.flatMap(({ entry: { path } }) =>
     path.endsWith('.py') ? path.replace(/[^/]*$/, '__pycache__') : [],
@@ -121,7 +121,7 @@ function removeBytecode(folder: string, { files }: FolderChanges, record: CopyRe
 
 class Copy {
   readonly notices: string[] = []
-  /** The paths that stay. */
+  /** The paths that stay in the copy although they were not uploaded. */
   readonly roots: Set<string>
   readonly hasChangedRules: boolean
   private readonly workspace: Workspace
@@ -160,7 +160,7 @@ class Copy {
     const files = changes.files.filter(
       ({ entry, present }) => !entry.isOptional || present !== undefined || hasSpare(workspace, entry),
     )
-    // Their stamps were those of an earlier command.
+    // The recorded stamps of these files date from an earlier command.
     for (const { index } of changes.files) placed.unset(index)
     const remove = changes.remove.filter(
       (entry) => !isFile(entry) || !keepSpare(workspace, workspace.folder, entry),
@@ -168,7 +168,7 @@ class Copy {
     return { ...changes, files, remove }
   }
 
-  /** Leaves out what stays on this machine, but not those paths in it that were sent. */
+  /** Omits the paths that stay on this machine, except for uploaded paths below them. */
   private omits(sent: ReadonlySet<string>): Omits {
     const staying = new Set<string>()
     const repositories = new Set<string>()
@@ -188,7 +188,7 @@ class Copy {
     }
   }
 
-  /** A file of the user may have the name of one that exists only here. That one then gets another name. */
+  /** If an uploaded file has the name of a file that exists only on this worker, the worker's file is renamed. */
   private withoutKept(
     found: readonly Entry[],
     placed: PlacedTree,
@@ -233,8 +233,8 @@ class Copy {
 }
 
 /**
- * A file may have been edited before the last command here has built from its former content. Build tools would take it for older than what they have
- * built, so it gets the time at which that command ended. Files keep their order in time.
+ * A file may have been edited before the last command here finished building from its old content. Build tools would consider their
+ * output up to date, so the file gets that command's end time as its mtime. The order of the files' mtimes is preserved.
  */
 function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeOf | undefined {
   const endedMs = statIfExists(stateFile('ended'))?.mtimeMs
@@ -252,9 +252,9 @@ function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeOf 
 }
 
 /**
- * Whether a folder is still as a transfer has left it. This is the usual case for a command that runs again, so the folder is only compared with the record,
- * and no list of it is made.
- * @param kept paths that may be there besides, like those that belong to this machine.
+ * Whether a folder is unchanged since the last transfer. This is usual for a repeated command, so the folder is compared directly with
+ * the record, without building a list.
+ * @param kept extra paths that are allowed, as machine-specific ones are.
  */
 function isAsPlaced(folder: string, placed: PlacedTree, kept: ReadonlySet<string>): boolean {
   const { kinds, texts } = readColumns(placed.manifest)

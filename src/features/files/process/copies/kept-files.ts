@@ -13,7 +13,7 @@ import type { CleanedUp, CleanUpRequest, KeptList } from '../operations.ts'
 
 /** The state files of `Workspaces`. */
 const [STATE_FOLDER, HOLDER, NAME] = ['.populi', 'execution', 'name']
-/** In the folder of results. Without it, they are kept for the usual time. */
+/** A file in a results folder that holds the expiry time. Without it, the results are kept for the default time. */
 const UNTIL = 'until'
 
 export class KeptFiles {
@@ -66,7 +66,7 @@ export class KeptFiles {
     const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
     const copies = kept.copies.map((copy) => ({ ...copy, isTaken: copy.isTaken || isNeeded(copy.id) }))
     const chosen = chooseDeletions({ ...kept, copies }, Date.now(), copiesMin)
-    // A command may have got its copy while the others were being measured.
+    // A command may have taken a chosen copy while the sizes were being measured.
     const gone = copies.filter(({ id }) => chosen.copies.includes(id) && this.holderOf(id) === undefined)
     for (const { id } of gone) this.discard('workspaces', id)
     for (const id of chosen.results) this.discard('held', id)
@@ -92,7 +92,7 @@ export class KeptFiles {
     return textOf(this.at('workspaces', id, STATE_FOLDER, HOLDER))
   }
 
-  /** Deleting a large folder takes a while, and nobody may use half of one meanwhile. */
+  /** Moves the folder away first: deleting a large folder is slow, and a half-deleted one must not be used. */
   private discard(kind: 'workspaces' | 'held' | 'sent' | 'checkpoints', id: string): void {
     mkdirSync(this.at('deleted'), { recursive: true })
     removeTree(this.at('deleted', `${kind}-${id}`))
@@ -110,7 +110,7 @@ const changedAt = (path: string): number | undefined => {
 }
 
 const BLOCK_BYTES = 512
-/** The event loop gets a turn after this many calls, so that transfers continue. */
+/** Yield to the event loop after this many `stat` calls, so that transfers continue. */
 const STATS_PER_TURN = 500
 
 /** Counts the files in a folder and their disk usage. The folder may change meanwhile. */

@@ -1,6 +1,6 @@
 /**
- * Finds the content of wanted files on this machine: in the other copies of the same owner, and among the *spare* files that have
- * left a copy. A file of the same path and size is only a guess, which the transfer then compares block by block.
+ * Finds the content of wanted files on this machine: in the same owner's other copies, and among the *spare* files that were removed from
+ * a copy. A file with the same path and size is only a candidate, which the transfer compares block by block.
  */
 import {
   chmodSync,
@@ -35,7 +35,7 @@ const spareOf = ({ stateFile }: Workspace, entry: FileEntry): string =>
 export const hasSpare = (workspace: Workspace, entry: FileEntry): boolean =>
   existsSync(spareOf(workspace, entry))
 
-/** Moves a file out of `folder`. @returns false if it is still there. */
+/** Moves a file from `folder` to the workspace's spare files. @returns false if the move failed. */
 export function keepSpare(workspace: Workspace, folder: string, entry: FileEntry): boolean {
   const move = (): boolean => {
     mkdirSync(workspace.stateFile('spare'), { recursive: true })
@@ -46,13 +46,13 @@ export function keepSpare(workspace: Workspace, folder: string, entry: FileEntry
 }
 
 export class LocalContent {
-  /** By copy: the files that it is getting. */
+  /** The files that each copy is currently receiving. */
   private readonly arriving = new Map<
     string,
     { files: readonly WantedFile[]; done: PromiseWithResolvers<true> }
   >()
 
-  /** Waits for other copies that are getting the same files. `end` must follow. @returns the files with what now lies in their places. */
+  /** Waits for other copies that are receiving the same files. Call `end` afterwards. @returns the files, with `present` updated. */
   async preload(
     workspace: Workspace,
     others: readonly Workspace[],
@@ -93,7 +93,7 @@ export class LocalContent {
       const isLoaded =
         spare || (other && (await copyOut(other.folder, entry, workspace.stateFile('part'), to)))
       if (isLoaded && lstatSync(to).nlink === 1) chmodSync(to, 0o644)
-      // A file that replaces another one must be newer than what was built from that.
+      // A replacement must be newer than anything built from the file that it replaces.
       loaded.push(
         isLoaded ? { ...file, present: { ...entry, ...(present && { mtimeMs: Date.now() }) } } : file,
       )
@@ -107,7 +107,7 @@ export class LocalContent {
   }
 }
 
-/** A running command can put a link in any place, so the file is opened first and checked then. */
+/** A running command can replace any path with a symbolic link, so the file is opened first and checked afterwards. */
 async function copyOut(
   folder: string,
   { path, size }: FileEntry,

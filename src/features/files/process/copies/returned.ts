@@ -8,7 +8,7 @@ import type { Workspace } from './workspaces.ts'
 
 const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
 
-/** Results that are back in their copy after their download. The next transfer recognises them by the stamps that they had as results. */
+/** Results that were moved back into their copy after the download. The next transfer recognises them by their original stamps. */
 export class Returned {
   private readonly files = new Map<string, PlacedFile>()
 
@@ -31,7 +31,7 @@ export class Returned {
   }
 }
 
-/** Moves results from `held` into the copy, where their names are free. @returns those that were moved. */
+/** Moves results from `held` back into the copy, unless their paths are taken. @returns the files that were moved. */
 export function returnResults(
   { folder, stateFile }: Workspace,
   held: string,
@@ -47,7 +47,7 @@ export function returnResults(
       lines.push(JSON.stringify([entry.path, [...numbersOf(entry), ...numbersOf(lstatSync(to))]]))
       return true
     } catch (thrown) {
-      // It is uploaded again when it is needed.
+      // A file that cannot be moved is uploaded again when it is needed.
       if (codeOf(thrown) === '') throw thrown
       return false
     }
@@ -55,7 +55,7 @@ export function returnResults(
   try {
     if (lines.length > 0) appendFileSync(stateFile('returned'), `\n${lines.join('\n')}`)
   } catch (thrown) {
-    // On a full disk, the next transfer compares them by their content.
+    // If the disk is too full for this record, the next transfer compares the files by content.
     if (codeOf(thrown) === '') throw thrown
   }
   return moved

@@ -8,7 +8,7 @@ import { type Before, changesIn } from './changes.ts'
 import type { CopyRecord } from './copy-record.ts'
 import type { Workspace } from './workspaces.ts'
 
-/** Tools trust what they find, such as half a package. So every environment or cache that the setup has written into is deleted. */
+/** Deletes every environment or cache that an interrupted setup wrote to, because tools would trust a half-installed package. */
 export function discardInterruptedSetup({ folder }: Workspace, before: Before): boolean {
   if (textOf(setupFileOf(folder))?.trim() !== SETUP_BEGUN) return false
   const { entries, stays } = changesIn(
@@ -20,7 +20,7 @@ export function discardInterruptedSetup({ folder }: Workspace, before: Before): 
   for (const { path } of entries.filter(isNew)) removeTree(`${folder}/${path}`)
   for (const { path, because } of stays) {
     const root = `${folder}/${path}`
-    // A path of `--keep` may also have the work of earlier commands.
+    // A `--keep` path may also contain the work of earlier commands, so only its new files are deleted.
     const isMixed = because === 'kept' && lstatSync(root).isDirectory() && !isMachineFolder(namesIn(root))
     for (const one of isMixed ? walk(root).filter(isNew) : []) removeTree(`${root}/${one.path}`)
     if (!isMixed && because !== 'too_deep') removeTree(root)
@@ -29,7 +29,7 @@ export function discardInterruptedSetup({ folder }: Workspace, before: Before): 
   return true
 }
 
-/** The setup runs again when a path in its file is missing. It lists all names, and those of the user do not count. */
+/** Limits the setup file to the paths that the setup created, without the user's: the setup reruns if a listed path is missing. */
 export function recordWhatSetupMade(
   { folder }: Workspace,
   results: readonly Entry[],

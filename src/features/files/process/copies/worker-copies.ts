@@ -37,9 +37,9 @@ import { returnResults } from './returned.ts'
 import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
 import { type Workspace, Workspaces } from './workspaces.ts'
 
-/** Beside results: the place of the copy that they come from. */
+/** A file next to held results that names the workspace they came from. */
 const PLACE = 'place'
-/** Among checkpoints, these files are of use although they were still being written. */
+/** Log files in a checkpoint folder, which are useful even if they were still being written. */
 const LOG = /\.(csv|tsv|log|jsonl)$|\.tfevents\./
 
 export class WorkerCopies {
@@ -48,7 +48,7 @@ export class WorkerCopies {
   private readonly held: KeptTrees
   private readonly kept: KeptFiles
   private readonly local = new LocalContent()
-  /** By place, for the copies that were used last. */
+  /** The records of recently used copies, keyed by `Workspace.place`. */
   private readonly records = new Map<string, CopyRecord>()
 
   /** @param folder `files` in the data directory. */
@@ -86,7 +86,7 @@ export class WorkerCopies {
         'the files of the attempt before could not be put back, so this one has only its checkpoints'
       return resumes && !isResumed ? { ...filled, notices: [...(filled.notices ?? []), lost] } : filled
     } catch (thrown) {
-      // The next execution continues with what has arrived.
+      // The next execution reuses the files received so far.
       this.dropRecord(workspace.place)
       this.workspaces.giveBack(execution)
       throw thrown
@@ -104,7 +104,7 @@ export class WorkerCopies {
     const workspace = this.workspaceOf(execution)
     const to = join(workspace.folder, below)
     if (!staysIn(workspace.folder, below)) throw readError('it is a link, or lies behind one', below)
-    // The download is staged there, and an earlier command may have left links in it.
+    // Clears the download's staging folder, because an earlier command may have left links in it.
     if (!isAtOrBelow(workspace.folder, to.replace(/\/$/, ''))) removeTree(join(dirname(to), OWN_FOLDER))
     const { told } = await copyTree({ from, to, makesParents: true }, running)
     const { placed } = this.recordOf(workspace).list()
@@ -128,13 +128,13 @@ export class WorkerCopies {
     }
   }
 
-  /** Keeps what executions have made whose node was stopped, or whose end could not be proven, and frees their copies. */
+  /** Collects the results and frees the copies of orphaned executions: their node was stopped, or their end could not be proven. */
   collectAllBut(executions: readonly string[]): void {
     for (const execution of this.workspaces.holders().filter((one) => !executions.includes(one))) {
       try {
         if (this.collect({ execution, keptMs: LIMITS.resultsKeptMs }).files === 0) this.held.forget(execution)
       } catch (thrown) {
-        // On a full disk the clean-up has to go on. The copy stays as it is until the next one.
+        // Cleanup must continue on a full disk. The copy is left unchanged until the next cleanup.
         if (codeOf(thrown) === '') throw thrown
       }
     }
@@ -186,7 +186,7 @@ export class WorkerCopies {
   locate({ workspace: id, execution, path }: Request<'locate'>): string {
     const own = this.workspaces.of(execution)
     if (own !== undefined) return join(own.folder, path)
-    // The results are no whole folder, and theirs has another name.
+    // `.` and `..` are not looked up in the held results, which are only part of the folder and are stored under another name.
     const held = /^\.\.?(\/|$)/.test(path) ? undefined : this.held.find(execution)
     const folders = [held, this.workspaces.lastOf(id, execution)].flatMap((one) => one?.folder ?? [])
     const found = folders.map((folder) => join(folder, path))
@@ -226,7 +226,7 @@ export class WorkerCopies {
   private hold(execution: string, hasExited: boolean): KeptTree {
     const workspace = this.workspaceOf(execution)
     const folder = join(this.held.folderOf(execution), 'tree')
-    // The last member that leaves a shared copy has the results of all.
+    // In a shared copy, only the last array member to leave collects the results of all.
     if (existsSync(workspace.stateFile('filling')) || this.workspaces.holders(workspace.place).length > 1)
       return this.held.keep(execution, { folder, entries: [], deleted: [] })
     const { before, about } = this.stateOf(workspace, this.recordOf(workspace).focus())
@@ -239,7 +239,7 @@ export class WorkerCopies {
     recordWhatSetupMade(workspace, entries, this.recordOf(workspace), before.beganMs)
     writeFileSync(workspace.stateFile('ended'), '')
     writeFileSync(join(this.held.folderOf(execution), PLACE), workspace.place)
-    // A command that was killed may have been writing. After a power failure, only `alive` tells when that was.
+    // A killed command may have been writing. After a power failure, only the time of `alive` shows when it stopped.
     const completeUntilMs = hasExited
       ? Date.now() + LIMITS.checkpointSettledMs
       : (statIfExists(workspace.stateFile('alive'))?.mtimeMs ?? 0)
@@ -256,7 +256,7 @@ export class WorkerCopies {
     })
   }
 
-  /** The next command may arrive before the download is acknowledged. A tree with a result's own stamps proves the download. */
+  /** The next command may arrive before a download is acknowledged. If its tree has a result's original stamps, that result was downloaded. */
   private returnWanted(id: string, workspace: Workspace, wanted: PlacedTree): void {
     for (const name of namesIn(join(this.root, 'held'))) {
       const place = textOf(join(this.root, 'held', name, PLACE))
@@ -276,7 +276,7 @@ export class WorkerCopies {
   }
 }
 
-/** Puts back what an interrupted attempt has left. Its checkpoints count only if they are complete, and the submitter sends those. */
+/** Restores the files of an interrupted attempt, except its checkpoints: the submitter sends the complete ones. */
 async function resume(folder: string, left: KeptTree, checkpoint: string): Promise<void> {
   const isTaken = (path: string): boolean => !isAtOrBelow(path, checkpoint) || LOG.test(path)
   for (const path of left.deleted)

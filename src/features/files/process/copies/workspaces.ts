@@ -5,7 +5,7 @@ import { OWN_FOLDER as STATE_FOLDER } from '../../core/index.ts'
 import { folderNameOf, namesIn, requireName, textOf, writeWhole } from '../disk.ts'
 
 export interface Workspace {
-  /** The name of its place among all workspaces. */
+  /** The name of this workspace's directory under `workspaces`. */
   readonly place: string
   /** The path of a file that populi keeps beside the folder. */
   readonly stateFile: (
@@ -23,7 +23,7 @@ export interface Workspace {
   ) => string
   /** The folder in which the command runs. */
   readonly folder: string
-  /** The record of what was placed in it. */
+  /** The path of the record of the files transferred into the folder. */
   readonly record: string
 }
 
@@ -44,7 +44,7 @@ export interface Workspace {
  */
 export class Workspaces {
   private readonly root: string
-  /** The place of each execution. */
+  /** Maps each execution to the `place` of its workspace. */
   private readonly taken = new Map<string, string>()
 
   constructor(root: string) {
@@ -71,7 +71,7 @@ export class Workspaces {
     if (before !== undefined && before !== name) renameSync(join(root, before), folder)
     mkdirSync(folder, { recursive: true })
     if (before !== name) writeFileSync(join(root, STATE_FOLDER, 'name'), name)
-    // Whatever lies there is no result of this execution, also after a crash at this point.
+    // Marks the existing files as not being results of this execution, even after a crash at this point.
     writeFileSync(join(root, STATE_FOLDER, 'filling'), '')
     this.join(place, execution)
     return workspaceAt(root, name)
@@ -91,7 +91,7 @@ export class Workspaces {
     return this.at(this.taken.get(execution))
   }
 
-  /** The copy of a folder that an execution has had, unless another one has had it since. */
+  /** The folder copy that an execution used, unless another execution has used it since. */
   lastOf(id: string, execution: string): Workspace | undefined {
     return this.at(this.placesOf(id).find((one) => this.stateFile(one, 'last') === execution))
   }
@@ -100,7 +100,7 @@ export class Workspaces {
     return this.placesOf(id).includes(place)
   }
 
-  /** The other copies of the same machine, with whose mark their names begin. */
+  /** The other copies from the same owner machine, recognised by the owner prefix of their names. */
   ofSameOwner({ place }: Workspace): Workspace[] {
     const others = namesIn(this.root).filter(
       (one) => one !== place && one.startsWith(`${place.split('-')[0]}-`),
@@ -108,7 +108,7 @@ export class Workspaces {
     return others.flatMap((one) => this.at(one) ?? [])
   }
 
-  /** The executions that have this workspace, or any. */
+  /** The executions that hold the workspace at `place`, or any workspace if `place` is omitted. */
   holders(place?: string): string[] {
     return [...this.taken].flatMap(([execution, own]) => ((place ?? own) === own ? execution : []))
   }
@@ -118,7 +118,7 @@ export class Workspaces {
     return place && name ? workspaceAt(join(this.root, place), name) : undefined
   }
 
-  /** The next execution may have the workspace. */
+  /** Releases the workspace for the next execution. */
   giveBack(execution: string): void {
     const place = this.taken.get(execution)
     if (place === undefined) return

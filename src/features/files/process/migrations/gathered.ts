@@ -1,4 +1,4 @@
-/** Downloads the results that have gathered in a keeper's copy (`keeper-copies.ts`). They replace only versions that the keeper has had. */
+/** Downloads the results collected in a keeper's copy (`keeper-copies.ts`). They replace only versions that the keeper has seen. */
 
 import { join } from 'node:path'
 import { isSameVersion } from '../../core/index.ts'
@@ -28,7 +28,7 @@ export async function bringGathered(
     const { path, size, mtimeMs } = one
     const now = path.split('/').includes('..') ? undefined : statIfExists(join(folder, path))
     if (now?.isFile() !== true) continue
-    // No file has the inode 0, so an edited one counts as seen and changed.
+    // Inode 0 matches no file, so a locally edited file counts as seen by the keeper but changed since.
     const version = isSameVersion(now, { size, mtimeMs }) ? {} : { size, mtimeMs, ino: 0 }
     seen.set(path, { ...fileEntry(now, path, 0), ...version, isFresh: false })
   }

@@ -49,7 +49,7 @@ import { ServedTree } from '../transfer/served-tree.ts'
 import type { Running } from '../transfer/transfer.ts'
 import { type About, type GitState, gitStateSchema } from '../transfer/wire.ts'
 
-/** `local` is absent for a folder. `isResult`: it was made here, so no upload has a record of it. */
+/** `local` is absent for a folder. `isResult`: the entry was created on the keeper, so no upload has recorded it. */
 type Agreed = Version & {
   readonly local: Stamps | undefined
   readonly isResult: boolean
@@ -105,7 +105,7 @@ export class KeeperCopies {
     const { told } = await copyTree({ from, to: folder, records: this.placeOf(copy), merge: upload }, running)
     const { entries } = told.placed
     const placed = upload.end(entries)
-    // They reach workers as they would from the user's machine: only those that have them already.
+    // As on the user's machine, large results are sent only to workers that already have a version of them.
     const large = new Map(placed.filter(isOptional).map(({ path }) => [path, NO_STAMPS]))
     this.results.track(folder, large, { task: 0, node: '' })
     const uploaded = entries.filter((entry) => !isOptional(entry)).map(({ path }) => path)
@@ -114,7 +114,7 @@ export class KeeperCopies {
     return { folder }
   }
 
-  /** A copy has no repository, so the snapshot says what is uploaded whatever `.gitignore` says. */
+  /** A keeper's copy has no repository, so the snapshot's paths count as tracked, and are uploaded despite `.gitignore`. */
   gitOf(folder: string): { view: GitView; state: Promise<GitState | undefined> } | undefined {
     const [place = '', tree] = relative(this.root, folder).split('/')
     const base = tree === 'tree' && place !== '..' ? this.read(decodeURIComponent(place)) : undefined
@@ -146,7 +146,7 @@ export class KeeperCopies {
     return null
   }
 
-  /** `hasResults`: some were not downloaded. */
+  /** `hasResults`: the copy has results that were not downloaded yet. */
   list(): readonly {
     id: string
     name: string
@@ -227,7 +227,7 @@ export class KeeperCopies {
   }
 }
 
-/** One upload into a copy. It changes the base that it is given. */
+/** One upload into a keeper's copy. Mutates the base that is passed in. */
 class Upload implements Merge {
   private readonly folder: string
   private readonly agreed: Base['agreed']
@@ -261,7 +261,7 @@ class Upload implements Merge {
     }
     const updates = entries.filter((entry) => !this.isAgreed(entry)).map(({ path }) => path)
     this.hasUpdate = new Set([...updates, ...foldersAbove(updates)])
-    // A result of another kind is in the way of what the user has changed.
+    // Moves a result aside if it is a file where the user's update has a folder, or vice versa.
     for (const { path, kind } of entries) {
       const here = this.hasUpdate.has(path) ? statIfExists(join(this.folder, path)) : undefined
       if (here !== undefined && here.isDirectory() !== (kind === 'folder')) this.moveAway(path)
@@ -282,12 +282,12 @@ class Upload implements Merge {
       return before !== undefined && here?.isDirectory() !== true && !this.hasUpdate.has(entry.path)
     if (before && isSameVersion(before, entry) && (before.isResult || this.hasChanged(entry.path)))
       return true
-    // The owner has this result, and its acknowledgement was lost.
+    // The owner already has this result, but the acknowledgement was lost.
     if (!before && here?.isFile() === true && isSameVersion(here, entry)) return true
     return entry.isOptional === true && !here && !this.wanted.some((root) => isAtOrBelow(entry.path, root))
   }
 
-  /** The user's version gets the name, and a result that was not downloaded lies beside it. */
+  /** The user's version takes the name, and a result that was not downloaded yet is renamed to a conflict name. */
   beforePut({ path, kind }: Entry, isSame: boolean): void {
     this.written.add(path)
     const location = join(this.folder, path)

@@ -16,7 +16,7 @@ const indexSchema = z.object({
   places: bytesSchema,
 })
 
-/** Copies the content into the store. The list stays as workers have got it, so that their results still name it. */
+/** Copies the content into the store. The manifest stays as workers received it, because their results refer to it. */
 export function unpackSnapshot(
   { root, content }: { readonly root: string; readonly content: ContentStore },
   task: string,
@@ -43,7 +43,7 @@ export function unpackSnapshot(
         : writeFileSync(place, readPart(pack, places[2 * at + 1] ?? 0, entry.size)),
     )
   }
-  // Such a task sees no later results, unless it takes the folder anew.
+  // A migrated task sees no later results, unless its folder is scanned again.
   const since = Number.MAX_SAFE_INTEGER
   return {
     ...tree,
@@ -61,7 +61,7 @@ function readPart(pack: string, offset: number, size: number): Buffer {
   }
 }
 
-/** @param tasks those that may still start. */
+/** @param tasks the tasks that may still start. */
 export function removeUnusedPacks(root: string, tasks: readonly string[]): void {
   if (!tasks.some((task) => existsSync(join(root, 'snapshots/of', folderNameOf(task)))))
     removeTree(join(root, 'snapshots'))

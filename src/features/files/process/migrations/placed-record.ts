@@ -5,7 +5,7 @@ import { z } from 'zod'
 import { bytesSchema, decode } from '../../../../base/index.ts'
 import { NO_STAMPS, type Stamps, stampsAt } from '../../core/index.ts'
 
-/** Both stamps, the task and the place of the node's name. */
+/** Numbers per entry: two sets of stamps, the task id, and the index of the node's name. */
 const NUMBERS = 10
 
 const recordSchema = z.union([
@@ -43,7 +43,7 @@ export function readPlacedRecord(
       }),
     )
   } catch {
-    // Without a record, a result lies beside the earlier one.
+    // Without a record, a new result is saved beside the earlier one instead of replacing it.
     return new Map()
   }
 }

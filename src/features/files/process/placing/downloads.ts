@@ -67,10 +67,10 @@ export class Downloads {
     return this.accept(request, this.describe({ ...request, isLayer }, id, came), staging, came, 'placed')
   }
 
-  /** Downloads what the copy of a pool has not delivered yet. */
+  /** Downloads the changes in a pool's folder copy that have not been downloaded yet. */
   private async bringNew(request: HomeRequest, running: Running): Promise<Home> {
     const { task, partOf = task, folder, from, label } = request
-    // After the last download, the worker may move files away, which a repetition would take for deleted.
+    // The final download is not repeated: the worker may have moved files away since, and they would look deleted.
     const isLast = request.isInterim === undefined
     const id = isLast ? hashedName(request.execution) : randomUUID()
     const done =
@@ -78,7 +78,7 @@ export class Downloads {
     if (done) return done.home
     const since = this.store.has(partOf) ? this.folders.of({ task: partOf }).tree.snapshot.since : 0
     const newIn = ({ placed: { entries }, deleted, about }: Told) => {
-      // A shared copy that all have left is filled anew.
+      // The key includes the basis, because a shared copy is refilled after all its executions have left.
       const poolCopy = `${request.poolCopy} ${about?.basis}`
       const delivered = this.poolCopies.deliveredBy(poolCopy, folder, since)
       return { poolCopy, delivered, about, ...withoutDelivered({ entries, deleted }, delivered) }
@@ -134,7 +134,7 @@ export class Downloads {
       task: -Number(task),
       node: '',
     })
-    // The log tells a later merge that some lines of this task are here already.
+    // The log entry lets a later merge know that some of this task's lines are already in the local file.
     const facts = this.describe({ task, folder, label: '', deletes: false, isLayer: false }, randomUUID(), {
       entries: [],
       deleted: [],
@@ -167,7 +167,7 @@ export class Downloads {
   ): ResultFacts {
     const { task, partOf = task, node = '', deletes, isInterim = false, isLayer = true } = request
     const folder = this.store.has(partOf) || this.store.has(task) ? this.folders.of(request) : undefined
-    // Version 0.2 takes everything in a folder like `.git` for deleted.
+    // Version 0.2 wrongly reports everything in a folder like `.git` as deleted.
     const gone = deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineName))
     const seen = folder?.seen([...entries.map(({ path }) => path), ...gone], about, delivered) ?? {
       seen: new Uint8Array(encodeManifest([])),
@@ -188,7 +188,7 @@ export class Downloads {
     }
   }
 
-  /** Stores a result, places it, and logs it. A repetition after a crash changes nothing. */
+  /** Stores a result, moves it into the user's folder, and logs it. Idempotent, so it can be repeated after a crash. */
   private accept(
     { folder, label }: Target,
     facts: ResultFacts,
@@ -226,7 +226,7 @@ export class Downloads {
     })
   }
 
-  /** A result that does not fit is read from the user's folder, as long as it is unchanged there. */
+  /** A result that does not fit in the store is read from the user's folder, as long as it is unchanged there. */
   private async storeContent(
     entries: readonly Entry[],
     { folder }: Staging,
@@ -300,7 +300,7 @@ export class Downloads {
       return { ...home, beside, ...(merged.length > 0 && { merged: merged.slice(0, LIMITS.placedNamesMax) }) }
     } finally {
       this.store.placed.track(folder, placed, { task: (isInterim ? own : Number(task)) || 0, node })
-      // A text with lines of others is never replaced as a version of one task.
+      // A merged file has lines from other writers, so it must never be replaced as if it were one task's version.
       if (joint.size > 0) this.store.placed.track(folder, joint, { task: Number(task) || 0, node })
     }
   }
@@ -314,7 +314,7 @@ function summarize(entries: readonly Entry[]): Home {
   return { files: files.length, bytes: sizeOf(files).bytes, names, beside: [], stayed: [] }
 }
 
-/** @throws CodedError `files.folder_gone`, because results in a folder that nobody knows would be as good as lost. */
+/** @throws CodedError `files.folder_gone` instead of recreating the folder, where nobody would look for the results. */
 export function stagingIn(folder: string, id: string): Staging {
   if (statIfExists(folder) === undefined) throw new CodedError('files.folder_gone', { folder })
   return new Staging(folder, id)

@@ -26,7 +26,7 @@ interface LandingInit {
 export class Landing {
   private readonly request: LandingInit
   private readonly root: string
-  /** Links of the user through which results are placed. */
+  /** The user's symbolic links through which results are written. */
   private readonly followed: string[] = []
 
   constructor(request: LandingInit) {
@@ -34,13 +34,13 @@ export class Landing {
     this.root = realpathSync(request.folder)
   }
 
-  /** @param path where the entry would land. */
+  /** @param path the entry's destination, relative to the folder. */
   accepts(entry: Entry, path: string): boolean {
     const name = nameOf(path)
     if (isRepositoryName(name) || name.toLowerCase() === OWN_FOLDER) return false
     if (entry.kind === 'folder')
       return this.at(path)?.isDirectory() !== true || !isNodeFolder(`${this.root}/${path}`)
-    // Behind a link of the user, `..` leads to a place outside of the folder.
+    // Below one of the user's symbolic links, `..` could lead outside the folder.
     const link = this.followed.findLast((one) => isAtOrBelow(path, one))
     return (
       entry.kind !== 'link' ||
@@ -49,12 +49,12 @@ export class Landing {
     )
   }
 
-  /** Whether results may be placed in what has this name: a folder, or a link of the user that leads to one, for example on another disk. */
+  /** Whether results may be written below this path: it must be a folder, or the user's link to one, for example on another disk. */
   enters(path: string): boolean {
     const here = this.at(path)
     if (here?.isSymbolicLink() !== true) return here?.isDirectory() === true
     const { sent, isResult } = this.request
-    // A command that has seen the link and left a folder in its place has replaced it.
+    // If the command saw the link and produced a folder at its path, it replaced the link, so the link is not followed.
     if (sent.get(path)?.kind === 'link' || isResult?.(path) === true) return false
     const real = folderBehind(`${this.root}/${path}`)
     if (real === undefined) return false
@@ -64,7 +64,7 @@ export class Landing {
     return true
   }
 
-  /** Whether the file at `result` would change what populi or git do, if it got this name. */
+  /** Whether saving the file `result` at `path` would change the behaviour of populi or git. */
   steers(result: string, path: string): boolean {
     const name = nameOf(path)
     if (!isSteeringName(name)) return false
@@ -81,7 +81,7 @@ export class Landing {
     try {
       return statIfExists(`${this.root}/${path}`)
     } catch (thrown) {
-      // Placing it meets the same error, and reports it or chooses another name.
+      // Placing the entry hits the same error later, and then reports it or chooses another name.
       if (codeOf(thrown) === '') throw thrown
       return undefined
     }

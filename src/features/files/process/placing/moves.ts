@@ -4,18 +4,15 @@ import { linkSync, lstatSync, mkdirSync, readlinkSync, renameSync, symlinkSync, 
 import { bindRename, type RenameWith } from '../../../../os/native/index.ts'
 import { codeOf, statIfExists } from '../disk.ts'
 
-/** A file system returns these errors if it supports a call for no files, or only for some. */
+/** The errors of a file system that does not support a call, at all or for this file. */
 const UNSUPPORTED = ['EPERM', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']
 
 export interface Moves {
-  /**
-   * Gives a file one more name, or another one on a disk without hard links. `taken`: something has that name already, and nothing was done. `linked`:
-   * the old name is still there.
-   */
+  /** Hard-links a file, or renames it on a disk without hard links. `taken`: `to` exists, and nothing was done. `linked`: `from` still exists. */
   name(from: string, to: string): 'taken' | 'linked' | 'moved'
   /** Exchanges two names. Returns false, and does nothing, if one of them is missing or the disk cannot do so. */
   exchange(a: string, b: string): boolean
-  /** Replaces whatever has the new name. */
+  /** Renames, overwriting `to` if it exists. */
   move(from: string, to: string): void
   remove(path: string): void
   makeFolder(path: string, mode?: number): void
@@ -30,7 +27,7 @@ export class DiskMoves implements Moves {
 
   name(from: string, to: string): 'taken' | 'linked' | 'moved' {
     try {
-      // A link to a symbolic link would follow it on macOS.
+      // On macOS, hard-linking a symbolic link would link its target instead.
       if (lstatSync(from).isSymbolicLink()) symlinkSync(readlinkSync(from), to)
       else linkSync(from, to)
       return 'linked'

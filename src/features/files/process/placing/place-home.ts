@@ -20,7 +20,7 @@ import type { SentEntry } from './versions.ts'
 
 export interface PlaceRequest {
   readonly folder: string
-  /** A folder on the same disk that holds the downloaded files. After an error, the rest is still there. */
+  /** A folder on the same disk that holds the downloaded files. After an error, the unplaced files remain there. */
   readonly staging: string
   readonly entries: readonly Entry[]
   /** The versions that the command has seen. */
@@ -29,11 +29,11 @@ export interface PlaceRequest {
   readonly isResult?: (path: string) => boolean
   /** Files that were sent, and that the command has deleted. */
   readonly deleted: readonly string[]
-  /** Whether they are deleted here as well. */
+  /** Whether the files in `deleted` are also deleted locally. */
   readonly deletes: boolean
-  /** Names the origin in the name of a conflict, such as `attic-98`. */
+  /** The origin label used in the names of conflict files, such as `attic-98`. */
   readonly label: string
-  /** Called for each result that has got its own name. */
+  /** Called for each result that was saved under its original path. */
   readonly onPlaced?: (entry: Entry) => void
 }
 
@@ -55,7 +55,7 @@ class Placement {
   private readonly moves: Moves
   private readonly placer: ResultPlacer
   private readonly landing: Landing
-  /** Where the content of each folder goes. It has another name if a file of the user has that of the folder. */
+  /** Maps each result folder to its destination, which has another name if a user's file has the folder's name. */
   private readonly folders = new Map([['', '']])
   private readonly placed: { readonly name: string; readonly bytes: number }[] = []
   private results: ReadonlyMap<string, Entry> | undefined
@@ -83,7 +83,7 @@ class Placement {
     throw new CodedError('files.not_placed', details, { cause })
   }
 
-  /** People look for a model first, and not for the logs beside it. */
+  /** Largest first, because users look for the model rather than the logs beside it. */
   private largest(): string[] {
     const sorted = this.placed.sort((one, other) => other.bytes - one.bytes)
     return sorted.slice(0, LIMITS.placedNamesMax).map(({ name }) => name)
@@ -106,7 +106,7 @@ class Placement {
 
   private place(entry: Entry): void {
     const dir = this.folders.get(parentOf(entry.path))
-    // Its folder was refused, or could not be made.
+    // The entry's parent folder was refused, or could not be created.
     if (dir === undefined) return
     const path = posix.join(dir, nameOf(entry.path))
     if (!this.landing.accepts(entry, path)) return this.refuse(path)
@@ -131,7 +131,7 @@ class Placement {
     this.home.refused = [...(this.home.refused ?? []), path].slice(0, LIMITS.namedPathsMax)
   }
 
-  /** A file that steers populi is always named, so that many conflicts cannot hide it. */
+  /** Conflicts in config and git files are listed first, so that truncating a long list cannot hide them. */
   private recordBeside({ kind }: Entry, path: string, as: string): void {
     const { home } = this
     const steers = isSteeringName(nameOf(path))
@@ -168,7 +168,7 @@ class Placement {
     try {
       this.moves.makeFolder(this.placer.at(path), mode)
     } catch (thrown) {
-      // A file got the name in this very moment.
+      // A file with this name was created concurrently.
       if (codeOf(thrown) !== 'EEXIST') throw thrown
     }
   }
@@ -179,7 +179,7 @@ class Placement {
     } else this.removeEmpty(this.request.sent.get(path)?.kind === 'folder' ? path : posix.dirname(path))
   }
 
-  /** The command has put a file in the place of a folder, whose files were deleted before. */
+  /** Removes an emptied folder that the command has replaced with a file. */
   private removeIfOnlyFolders(path: string): void {
     if (this.request.sent.get(path)?.kind !== 'folder' || this.placer.stat(path)?.isDirectory() !== true)
       return

@@ -1,6 +1,6 @@
 /**
- * A worker always offers everything that has changed in a copy. A pool downloads after each call, so this remembers what each of its
- * copies has delivered, and makes the next download a result of its own.
+ * A worker always offers everything that has changed in a folder copy, but a pool downloads after each call. This module tracks what each
+ * copy has delivered, so that each download is a separate result with only the new changes.
  */
 
 import { LIMITS } from '../../../../base/index.ts'

@@ -27,11 +27,11 @@ interface Init {
   readonly staging: string
   readonly sent: ReadonlyMap<string, SentEntry>
   readonly label: string
-  /** Whether a result must not get its own name, unless the same is there already. */
+  /** Whether a result must be saved under a conflict name, unless the local file is identical. */
   readonly isHeldBack: (result: string, path: string) => boolean
 }
 
-/** Ends the name of a copy that is not complete yet. */
+/** The name suffix of an incomplete copy. */
 const PART = 'part'
 
 /**
@@ -46,7 +46,7 @@ export class ResultPlacer {
   private readonly device: number
   /** The leftovers of an interruption on each shelf: the hashes of the paths, with the inodes of the results. */
   private readonly shelves = new Map<string, Map<string, string>>()
-  /** The folder whose shelf was asked for last. */
+  /** Caches the last result of `shelfOf`. */
   private newest: { readonly folder: string; readonly shelf: string } | undefined
 
   constructor(init: Init, moves: Moves) {
@@ -56,16 +56,16 @@ export class ResultPlacer {
     this.device = statSync(init.staging).dev
   }
 
-  /** Returns the path that the result has got. */
+  /** Returns the path at which the result was saved. */
   place(result: string, path: string): string {
     const as = this.finishInterrupted(path)
     if (statIfExists(result) !== undefined) return this.settle(this.bringNear(result, path), path)
-    // It was placed before an interruption.
+    // The result was already placed before an interruption.
     const beside = this.besideName(path, 1)
     return as ?? (this.stat(beside) === undefined ? path : beside)
   }
 
-  /** Deletes a file that is as it was sent. Returns false if it stays. */
+  /** Deletes a file if it is unchanged since the upload. Returns false if the file is kept. */
   delete(path: string): boolean {
     this.finishInterrupted(path)
     const here = this.stat(path)
@@ -80,7 +80,7 @@ export class ResultPlacer {
     return isUseless
   }
 
-  /** Deletes the shelves that lie in the folder of the user. */
+  /** Deletes the empty shelves in the user's folder. */
   end(): void {
     for (const shelf of this.shelves.keys())
       if (!shelf.startsWith(this.init.staging) && namesIn(shelf)?.length === 0) rmdirSync(shelf)
@@ -94,7 +94,7 @@ export class ResultPlacer {
     return posix.join(dir, conflictName(base, this.init.label, count))
   }
 
-  /** Ends what was interrupted for this path. Returns the path of a result that was on the shelf. */
+  /** Completes an interrupted operation on this path. Returns the final path of a result that was left on the shelf. */
   private finishInterrupted(path: string): string | undefined {
     const shelf = this.shelfOf(posix.dirname(path))
     const left = this.shelves.get(shelf)
@@ -107,7 +107,7 @@ export class ResultPlacer {
     if (lstatSync(moved).ino === Number(inode)) return this.settle(moved, path)
     if (this.mayGo(moved, path)) this.moves.remove(moved)
     else {
-      // It is a version of the user, which should not have lost its place.
+      // The shelved file is the user's edited version, so swap it back.
       if (this.stat(path) !== undefined) this.moves.exchange(moved, this.at(path))
       return this.settle(moved, path)
     }
@@ -157,7 +157,7 @@ export class ResultPlacer {
     return done !== 'taken'
   }
 
-  /** Returns false if the file here was changed in this very moment. Then everything is as before. */
+  /** Returns false, leaving everything as it was, if the local file was changed concurrently. */
   private replace(result: string, path: string, here: Stats, statAtMs: number): boolean {
     const own = lstatSync(result)
     if (here.isFile() && own.isFile()) keepPermissions(result, own.mode, here.mode)
@@ -180,7 +180,7 @@ export class ResultPlacer {
     return isUseless
   }
 
-  /** Whether a version that came out of the folder is as it was sent, or is contained in the one that has its place. */
+  /** Whether a displaced local file can be deleted: it is unchanged since the upload, or contained in its replacement. */
   private mayGo(moved: string, path: string): boolean {
     if (this.isAsSent(path, moved)) return true
     const relation = this.stat(path) && relationOf(moved, this.at(path))
@@ -194,7 +194,7 @@ export class ResultPlacer {
     return isAsSent(moved ?? this.at(path), path, this.init.sent.get(path), options)
   }
 
-  /** Copies a result for a folder on another disk, such as one that a symbolic link leads to. */
+  /** Copies a result to the destination's disk if that differs from the staging disk, as it can behind a symbolic link. */
   private bringNear(result: string, path: string): string {
     const shelf = this.shelfOf(posix.dirname(path))
     if (shelf.startsWith(this.init.staging) || result.startsWith(`${shelf}/`)) return result

@@ -1,6 +1,6 @@
 /**
- * Tools like `make` take a result for current if it is newer than its sources. So in a folder with their files, results are dated before
- * the first edit that their command has not seen.
+ * Tools like `make` consider a result up to date if it is newer than its sources. So in a folder that uses such tools, results are
+ * backdated to before the first edit that their command has not seen.
  */
 
 import { utimesSync } from 'node:fs'
@@ -11,7 +11,7 @@ import type { Snapshot, Store } from '../store/store.ts'
 
 /** Results that are older than an edit by this much keep their times. */
 const SQUEEZED_MS = 1000
-/** The pause between two scans grows with the folder, so that many short members do not each cost one. */
+/** The pause between scans grows with the folder's size, so that short array members do not each trigger a scan. */
 const FILES_PER_MS = 10
 
 export class UnseenEdits {
@@ -22,7 +22,7 @@ export class UnseenEdits {
     this.store = store
   }
 
-  /** @param staging has the results of a command with this snapshot. */
+  /** @param staging the folder with the results of a command that ran on this snapshot. */
   backdate(tree: Snapshot, staging: string, entries: readonly Entry[]): void {
     if (tree.snapshot.backdated === undefined) return
     const editMs = this.firstEdit(tree)
@@ -30,7 +30,7 @@ export class UnseenEdits {
     if (files.every(({ mtimeMs }) => mtimeMs < editMs)) return
     const spanMs = Math.max(2, Math.min(SQUEEZED_MS, editMs - tree.snapshot.order))
     for (const { path, mtimeMs } of files.filter((one) => one.mtimeMs > editMs - spanMs)) {
-      // All later times fit into the span before the edit, and keep their order.
+      // Compresses all later modification times into the span before the edit, preserving their order.
       const seconds = (editMs - spanMs / (1 + Math.log(2 + (mtimeMs - editMs) / spanMs))) / 1000
       if (statIfExists(`${staging}/${path}`)?.isFile()) utimesSync(`${staging}/${path}`, seconds, seconds)
     }

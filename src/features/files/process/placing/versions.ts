@@ -1,4 +1,4 @@
-/** Compares the version of a file that is here with the one that was sent, and with a result. */
+/** Compares the local version of a file with the uploaded version and with a result. */
 import { createHash } from 'node:crypto'
 import { closeSync, lstatSync, openSync, readFileSync, readlinkSync, readSync, type Stats } from 'node:fs'
 import { LIMITS, MiB } from '../../../../base/index.ts'
@@ -11,7 +11,7 @@ import { portableTarget } from '../walk.ts'
 /** The hash, in hexadecimal digits, is known for small and for fresh files. */
 export type SentEntry = Entry & { readonly sha256?: string | undefined }
 
-/** `location` is where the version of `path` lies now. It can have been moved there, which changes only `ctimeMs`. */
+/** Whether `path` is unchanged since the upload. `location` is where the file is now; a move changes only its `ctimeMs`. */
 export function isAsSent(
   location: string,
   path: string,
@@ -68,7 +68,7 @@ export function sha256Of(path: string): string {
   return hash.digest('hex')
 }
 
-/** Each piece but the last one has the full length. It is valid until the next one. */
+/** Reads a file in chunks, all full except the last. The buffer is reused, so a chunk is valid only until the next one. */
 function* piecesOf(path: string): Generator<Buffer, undefined> {
   const descriptor = openSync(path, 'r')
   try {
@@ -85,7 +85,7 @@ function* piecesOf(path: string): Generator<Buffer, undefined> {
   }
 }
 
-/** @returns the lines of both files, if the command and others have only appended to the version that it has seen. */
+/** @returns the merged lines of both files, if each only appends to the version that the command saw. */
 export function mergeFiles(
   current: string,
   result: string,

@@ -15,13 +15,13 @@ import {
 import { asPlaced, isStillResult, type Results } from '../store/placed-results.ts'
 import type { LeftOut } from './left-out.ts'
 
-/** The first and the last id of some tasks. */
+/** An inclusive range of task ids: first and last. */
 type TaskRange = readonly number[]
 
 interface Candidate {
   readonly size: number
   readonly path: string
-  /** The outermost path above it that is ignored. */
+  /** The outermost ignored path at or above `path`. */
   readonly root: string
   readonly by: string | undefined
   readonly node: string
@@ -62,7 +62,7 @@ export class EarlierResults {
     return asPlaced(entry, this.results.get(entry.path))
   }
 
-  /** Marks those that are not uploaded to a machine which lacks them, and describes them. */
+  /** Marks as optional the results that are not uploaded to a machine that lacks them, and summarises them for the user. */
   chooseOptional(all: Entry[]): { entries: Entry[]; optional: LeftOut[] } {
     const allowed = this.candidates.filter(({ by }) => by?.endsWith('.populiignore') !== true)
     const uploaded = smallestWithin(allowed, LIMITS.resultsUploadedBytesMax)

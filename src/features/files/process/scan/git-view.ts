@@ -1,4 +1,4 @@
-/** Asks git about a folder: what it tracks, which file of the user names what to ignore everywhere, and which commit is checked out. */
+/** Asks git for a folder's tracked files, the user's global ignore file, and the checked-out commit. */
 import { execFile } from 'node:child_process'
 import { realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -9,12 +9,12 @@ import { type GitState, gitStateSchema } from '../transfer/wire.ts'
 import { repositoryOf } from './ignore-files.ts'
 
 export interface GitView {
-  /** Paths from the folder. */
+  /** Paths relative to the folder. */
   readonly tracked?: (() => readonly string[]) | undefined
   readonly globalIgnoreFile?: string | undefined
 }
 
-/** Without git, or when it refuses the repository, only the usual place of the global ignore file is known. */
+/** If git is missing or refuses the repository, only the default path of the global ignore file is returned. */
 export async function gitViewOf(
   folder: string,
 ): Promise<{ view: GitView; state: Promise<GitState | undefined> }> {
@@ -41,10 +41,10 @@ async function stateOf(folder: string): Promise<GitState | undefined> {
   return gitStateSchema.safeParse({ commit, isDirty: /^[^#\n]/m.test(status ?? '') }).data
 }
 
-/** It takes no lock that a command of the user could run into, and starts no monitor. */
+/** Runs git without optional locks, which could block the user's own git commands, and without a file system monitor. */
 function git(cwd: string, ...args: readonly string[]): Promise<string | undefined> {
   const options = ['--no-optional-locks', '-c', 'core.fsmonitor=false', '-c', 'safe.bareRepository=explicit']
-  // A node that was started from a hook of git has inherited the variables of another repository.
+  // A node started from a git hook inherits variables that point to another repository.
   const { GIT_DIR: _, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...env } = process.env
   const limits = { timeout: LIMITS.gitCallMsMax, maxBuffer: LIMITS.folderManifestBytesMax }
   return new Promise((resolve) => {

@@ -52,7 +52,7 @@ const ignoreFilesAt = (folder: string, shown: string): IgnoreFiles =>
 const find = (folder: string, name: string): Stats | undefined =>
   lstatSync(`${folder}/${name}`, { throwIfNoEntry: false })
 
-/** In a worktree or submodule, `.git` is a file that names the folder with the data of git. That folder can name another one in turn. */
+/** In a worktree or submodule, `.git` is a file that points to the git directory, whose `commondir` may point to yet another. */
 function excludeFileOf(folder: string): string {
   const named = textOf(`${folder}/.git`)?.match(/^gitdir: (.+)/)?.[1]
   const own = resolve(folder, named ?? '.git')

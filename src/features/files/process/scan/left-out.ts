@@ -17,7 +17,7 @@ interface Group {
 export class LeftOutTally {
   private readonly groups = new Map<string, Group>()
 
-  /** `told.path` stands for all names with the same reason. */
+  /** `told.path` is the pattern shown for all paths that are excluded for the same reason. */
   add(path: string, told: Omit<LeftOut, 'bytes'>): void {
     const key = `${told.because} ${told.by ?? ''} ${told.path}`
     const group = this.groups.get(key) ?? { told, paths: [], count: 0 }

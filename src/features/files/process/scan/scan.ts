@@ -64,7 +64,7 @@ export function scanFolder(
   return { entries, leftOut: [...optional, ...walk.leftOut.list(folder)] }
 }
 
-/** Makes a line of an ignore file from what `--with` names: a path, or a pattern for several. */
+/** Converts a `--with` value, a path or a pattern, into an ignore-file line. */
 function askedLine(folder: string, named: string, mustExist: boolean): string {
   const path = posix.relative(folder, posix.resolve(folder, named))
   const isInside = path !== '..' && !path.startsWith('../')
@@ -195,12 +195,12 @@ class FolderScan {
       this.entries.pop()
   }
 
-  /** No rule applies inside, because git needs all of it. */
+  /** No ignore rules apply inside a repository folder, because git needs all of its files. */
   private addRepository(path: string, found: Dirent): void {
     if (!found.isDirectory())
       throw notWith(path, 'it belongs to a worktree or submodule, whose history lies elsewhere')
     this.add({ kind: 'folder', path })
-    // A lock of a command that runs here at this moment would block git there for good.
+    // Skips lock files: one held by a local git command would block git on the worker permanently.
     for (const entry of walk(`${this.folder}/${path}`, (inside) => inside.endsWith('.lock'))) {
       const inside = { ...entry, path: `${path}/${entry.path}` }
       if (inside.kind === 'link') this.addLink(inside.path)
@@ -208,12 +208,12 @@ class FolderScan {
     }
   }
 
-  /** The folder is the current one, because most of the time goes here. */
+  /** `path` is relative to the working directory for speed, because a scan spends most of its time here. */
   private addLeaf(path: string, found: Dirent): void {
     if (found.isSymbolicLink()) return this.addLink(path)
     if (!found.isFile()) return this.leftOut.add(path, { path: siblingsOf(path), because: 'special' })
     const stats = lstatSync(path, { throwIfNoEntry: false })
-    // Otherwise it was deleted meanwhile.
+    // A file without stats was deleted during the scan.
     if (stats !== undefined) this.add(this.results.settled(fileEntry(stats, path, this.beganMs)))
   }
 
@@ -247,7 +247,7 @@ const notWith = (path: string, why: string): CodedError => new CodedError('files
 
 const siblingsOf = (path: string): string => posix.join(parentOf(path), '*')
 
-/** Several names with one reason are told as what they have in common, in a form that `--with` accepts. */
+/** Builds the pattern under which paths with the same exclusion reason are reported, in a form that `--with` accepts. */
 function told(path: string, { because, by, pattern }: LeftOutReason): Omit<LeftOut, 'bytes'> {
   if (pattern === undefined)
     return { path: because === 'ignored' ? '*.from-*' : nameOf(path), because, ...(by && { by }) }

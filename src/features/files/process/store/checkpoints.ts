@@ -33,7 +33,7 @@ interface Made {
   readonly open: OpenFiles
 }
 
-/** The worker's side: the checkpoints that are complete, with paths from their folder. */
+/** On the worker: the tree of complete checkpoints, with paths relative to the checkpoint folder. */
 export function completeTree({ folder, entries: all, deleted, below, nowMs, open }: Made): ServedTree {
   const isInside = (path: string): boolean => path.startsWith(`${below}/`)
   const inside = (path: string): string => path.slice(below.length + 1)
@@ -50,7 +50,7 @@ export function completeTree({ folder, entries: all, deleted, below, nowMs, open
       ageMs: nowMs - (statIfExists(`${root}/${path}`)?.birthtimeMs || nowMs),
     })),
   )
-  // A link such as `latest` must not come before what it leads to.
+  // A link such as `latest` must not be served before its target is complete.
   const isServed = (entry: Entry): boolean =>
     entry.kind === 'link'
       ? writing.length === 0 && linkStaysInside(entry.path, entry.target)
@@ -69,7 +69,7 @@ export function completeTree({ folder, entries: all, deleted, below, nowMs, open
 
 export class Checkpoints {
   private readonly root: string
-  /** By task: files that the command has deleted, with those that it was writing then. They go when their successors are here. */
+  /** Per task: each file that the command deleted, with the files it was writing then. The stored copy is kept until those arrive. */
   private readonly outdated = new Map<string, Map<string, readonly string[]>>()
 
   /** @param root has one folder for each task. */
@@ -107,7 +107,7 @@ export class Checkpoints {
     if ((textOf(file) ?? '') !== text) writeFileSync(file, text)
   }
 
-  /** For a worker of version 0.2, which offers each name in the folder by itself. */
+  /** For a worker of version 0.2, which serves each entry of the checkpoint folder separately. */
   async keep({ task, name, from }: Request<'keepCheckpoint'>, running: Running): Promise<null> {
     const [complete, coming, old] = ['complete', 'coming', 'old'].map((state) =>
       join(this.folderOf(task), state),
@@ -120,7 +120,7 @@ export class Checkpoints {
     return null
   }
 
-  /** For the next attempt. @throws CodedError `files.forgotten` when there is none. */
+  /** The checkpoints to serve to the next attempt. @throws CodedError `files.forgotten` when there are none. */
   tree(task: string): ServedTree {
     return pathTree(this.completeOf(task), textOf(join(this.folderOf(task), 'deleted'))?.split('\0'))
   }
@@ -150,7 +150,7 @@ interface Settled {
   readonly stamp: string
 }
 
-/** @returns what nothing has changed for a while, and no process has open for writing. The rest does not hold it up. */
+/** @returns the entries that have not changed for a while and are not open for writing. Each entry is judged independently. */
 export function settledIn(folder: string, nowMs: number): readonly Settled[] {
   // The program may not have created the folder yet.
   const names = tryRead(() => readdirSync(folder)) ?? []

@@ -1,6 +1,6 @@
 /**
- * The content of snapshots and results. A file here is named by a path and the stamps that it had where it was written, and never
- * changes. Equal versions of a path, as in two worktrees, are hard links to one file. No command can write to any of them.
+ * The content of snapshots and results. Each stored file is immutable, and is named after its path and its original stamps. Identical
+ * versions of a path, as in two worktrees, are hard links to one file. No command can write to a stored file.
  */
 
 import { randomInt } from 'node:crypto'
@@ -13,13 +13,13 @@ import { codeOf, namesIn, statIfExists } from '../disk.ts'
 import { relationOf } from '../placing/versions.ts'
 import { hashedName } from '../transfer/blocks.ts'
 
-/** No disk has such inodes. They name content whose stamps alone would not. */
+/** Synthetic inode numbers start here, above all real ones. They identify content whose real stamps would be ambiguous. */
 export const INVENTED_INODE = 2 ** 52
 const PATH_CHARS = 16
 
 export class ContentStore {
   readonly root: string
-  /** By subfolder: a stored version for each hash of a path, and for each such hash with a size. */
+  /** Per subfolder: maps each path hash, and each path hash plus size, to a stored version. */
   private readonly similar = new Map<string, Map<string, string>>()
 
   constructor(root: string) {
@@ -31,7 +31,7 @@ export class ContentStore {
     return `${this.root}/${name.slice(0, 2)}/${name}_${size}_${mtimeMs}_${ctimeMs}_${ino}${isFresh ? '~' : ''}`
   }
 
-  /** After a power failure, a file may be shorter than it was. */
+  /** Checks the size, because a power failure may have truncated the file. */
   find(entry: FileEntry): string | undefined {
     const place = this.placeOf(entry)
     return statIfExists(place)?.size === entry.size ? place : undefined
@@ -45,7 +45,7 @@ export class ContentStore {
     return known.get(ofSize) ?? known.get(ofPath)
   }
 
-  /** @param write makes the file at the place that it is given. */
+  /** @param write creates the file at the given path. */
   add(entry: FileEntry, write: (place: string) => void): void {
     if (this.find(entry) !== undefined) return
     const place = this.placeOf(entry)
@@ -56,7 +56,7 @@ export class ContentStore {
   }
 
   /**
-   * @param isUnchanged says after the read whether the file still is that version.
+   * @param isUnchanged called after the read, to check that the file still matches `entry`.
    * @returns the entry of the stored content, or `undefined` if the file cannot be read or cloned, or the disk is full.
    */
   async copy(

@@ -1,4 +1,4 @@
-/** The SQLite file with the log of results and their places. A machine that only runs commands has none. */
+/** The SQLite file with the result log and the records of placed results. A machine that only runs commands has none. */
 
 import { mkdirSync } from 'node:fs'
 import { dirname } from 'node:path'

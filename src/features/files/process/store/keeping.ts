@@ -22,7 +22,7 @@ import { fileEntry, sizeOf } from '../walk.ts'
 import { linkOrCopy } from './content-store.ts'
 import type { Store } from './store.ts'
 
-/** Transfers only what no stored version of the same path has. @returns the folder that stands for that of the owner. */
+/** Transfers only content that no stored version of the same path has. @returns the local folder that represents the owner's folder. */
 export async function receiveSnapshot(
   store: Store,
   { task, copy, name, from, wanted }: Request<'receiveSnapshot'>,
@@ -44,7 +44,7 @@ export async function receiveSnapshot(
   const files = placed.entries.flatMap((entry, index): WantedFile[] => {
     if (!isFile(entry) || !needed.has(entry)) return []
 
-    // Flat names are distinct on every disk.
+    // Hashed names without subfolders cannot collide on any file system.
     const path = hashedName(entry.path)
     const begun = statIfExists(`${staging.folder}/${path}`)
     const basis = begun === undefined ? content.findSimilar(entry) : undefined
@@ -74,7 +74,7 @@ export async function receiveSnapshot(
   return { folder }
 }
 
-/** The next result for the owner, or an empty tree. @param after the one that the owner has placed last. */
+/** The next result for the owner, or an empty tree. @param after the id of the last result that the owner has placed. */
 export function pendingTree(store: Store, copy: string, after: string | undefined): ServedTree {
   const [name] = namesIn(store.keptFolder(copy))
   if (name === undefined) throw new CodedError('files.forgotten', { id: copy })

@@ -9,11 +9,11 @@ import type { Database } from './database.ts'
 
 /** A file, link or folder that a command has made in a folder of the user. */
 interface PlacedResult {
-  /** As it was placed. All are zero for a folder. */
+  /** The local stamps right after placement. All are zero for a folder. */
   readonly local: Stamps
-  /** As its worker knows it. All are zero if that is not known. */
+  /** The stamps on the worker. All are zero if unknown. */
   readonly origin: Stamps
-  /** The id of the task. It is negative for a file that was fetched before the task had ended well. */
+  /** The id of the task, negated for a file that was fetched before the task had succeeded. */
   readonly task: number
   readonly node: string
   /** It was placed after the newest snapshot of its folder. */
@@ -32,13 +32,13 @@ export class PlacedResults {
   private readonly database: Database
   private readonly older: string
 
-  /** @param older has the records of versions 0.2 and 0.3. */
+  /** @param older the folder with the records of versions 0.2 and 0.3. */
   constructor(database: Database, older: string) {
     this.database = database
     this.older = older
   }
 
-  /** Some of them may have been changed or deleted since. @param paths only these. */
+  /** The results placed in a folder; some may have been changed or deleted since. @param paths limits the lookup to these paths. */
   of(folder: string, paths?: readonly string[]): Results {
     const record = join(this.older, hashedName(folder))
     if (existsSync(record)) {
@@ -70,7 +70,7 @@ export class PlacedResults {
     this.write(folder, results, 'REPLACE')
   }
 
-  /** A snapshot of the folder was taken. @param gone paths that are no results any more. */
+  /** Called after a snapshot of the folder was taken. @param gone the paths that are no longer results. */
   settle(folder: string, gone: readonly string[]): void {
     const { database } = this
     database.query(
@@ -87,7 +87,7 @@ export class PlacedResults {
   }
 }
 
-/** An unchanged result gets the stamps under which its worker and the store know it. An edit would show, however young it is. */
+/** Gives an unchanged result the stamps by which its worker and the store know it. It is never fresh: any edit would change its stamps. */
 export function asPlaced(entry: FileEntry, result: PlacedResult | undefined): FileEntry {
   if (result === undefined || !haveSameStamps(result.local, entry)) return entry
   return {
@@ -99,7 +99,7 @@ export function asPlaced(entry: FileEntry, result: PlacedResult | undefined): Fi
 
 const stampsOf = ({ size, mtimeMs, ctimeMs, ino }: Stamps): Stamps => ({ size, mtimeMs, ctimeMs, ino })
 
-/** A result has the modification time from its worker, so an edit changes that. A `chmod` or a new hard link does not. */
+/** A result keeps the modification time from its worker. An edit changes that time; a `chmod` or a new hard link does not. */
 export function isStillResult({ local }: PlacedResult, now: Stats | undefined): boolean {
   if (now === undefined || now.isDirectory()) return local.ino === (now ? NO_STAMPS : DELETED).ino
   return now.ino === local.ino && now.size === local.size && now.mtimeMs === local.mtimeMs

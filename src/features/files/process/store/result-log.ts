@@ -16,7 +16,7 @@ const bodySchema = resultSchema.extend({
 export type ResultFacts = z.infer<typeof resultSchema>
 export type LoggedResult = z.infer<typeof bodySchema> & { readonly revision: number }
 
-/** `pending`: a keeper has it for the owner of the folder. `relayed`: it has passed from a keeper to the owner. */
+/** `pending`: a keeper holds the result for the folder's owner. `relayed`: the owner has received it from a keeper. */
 type State = 'placed' | 'pending' | 'relayed'
 
 export class ResultLog {
@@ -37,7 +37,7 @@ export class ResultLog {
 
   /** @param ranges the first and last ids of tasks. */
   ofTasks(folder: string, ranges: readonly (readonly number[])[]): LoggedResult[] {
-    // The plus keeps SQLite from the index of folders.
+    // The unary plus stops SQLite from using the index on `folder`.
     const all = ranges.flatMap((range) =>
       this.select('+folder = ? AND task BETWEEN ? AND ?', folder, ...range),
     )
@@ -57,14 +57,14 @@ export class ResultLog {
     return this.select("state = 'pending' AND folder = ? ORDER BY revision LIMIT 1", folder)[0]
   }
 
-  /** The owner has this result. Any but the next one is an old acknowledgement. */
+  /** Records that the owner has this result. An id other than that of the next pending result is stale, and is ignored. */
   acknowledge(folder: string, id: string | undefined): void {
     const next = this.nextPending(folder)
     if (next !== undefined && next.id === id)
       this.database.query("UPDATE results SET state = 'relayed' WHERE revision = ?", next.revision)
   }
 
-  /** Forgets what is beyond the limits. @returns the results that their owners have yet to download. */
+  /** Deletes the rows that exceed the age and count limits. @returns the results that their owners have yet to download. */
   trim(): LoggedResult[] {
     const { database } = this
     database.query(

@@ -30,7 +30,7 @@ import { COLLISION, HIDDEN, layerOf } from './task-folder.ts'
 /** Combining accents, and the parts of Korean and Japanese letters. */
 const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
 
-/** Notebooks, editors and logging write these all the time. */
+/** Not reported as edits, because notebooks, editors and loggers write these files constantly. */
 const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$/
 const EDITS_NAMED_MAX = 3
 /** The files of tools that rebuild only what is older than its sources. */
@@ -46,13 +46,13 @@ export class Snapshots {
     this.store = store
   }
 
-  /** @param known what git would say, for a folder that it cannot be asked about. */
+  /** @param known replaces the answer of git for a folder that has no repository to query. */
   async scan(request: ScanRequest, known?: GitAnswer): Promise<ScanSummary> {
     const { store } = this
     const { task, folder, also, alsoIfThere, keep = [], after = [] } = request
     if (request.snapshot !== undefined) return summarize(store.renew(request.snapshot), request)
     if (request.reuses && store.has(task)) return summarize(store.snapshotOf(task), request)
-    // A keeper has only what the owner has uploaded last. The new task comes between that submission and the next.
+    // A keeper has only the owner's latest upload, so the new task is ordered between that submission and the next.
     const last = store.isKept(folder) && (store.newest.get(hashedName(folder)) as Snapshot)
     if (last)
       return this.keep(request, { ...last, snapshot: { ...last.snapshot, order: last.snapshot.order + 0.5 } })
@@ -119,7 +119,7 @@ export class Snapshots {
         tryRead(() => statIfExists(`${folder}/${path}`)),
       )
     const gone = [...placed.keys()].filter((path) => !isResult(path))
-    // Only the results of earlier submissions can meet an edit.
+    // An edit can conflict only with the results of earlier submissions, so it is dropped once none of them is open.
     const edits = last?.snapshot.edited.filter(([, at]) => at > (open[0]?.[1] ?? order)) ?? []
     const edited = new Map(edits.map((edit) => [edit[0], edit]))
     const before = open.length === 0 || isSame ? undefined : byPath(last?.entries ?? [])
@@ -159,7 +159,7 @@ export class Snapshots {
     return { ...tree, snapshot }
   }
 
-  /** Whether the user has only appended to a text. @param resultBytes the size that results have given it since. */
+  /** Whether the user has only appended to a text file. @param resultBytes the file's size after the last result was placed. */
   private hasGrown(folder: string, old: Entry | undefined, resultBytes = 0): boolean {
     const stored = isFile(old) && old.size <= LIMITS.mergedTextBytesMax && this.store.content.find(old)
     const here = `${folder}/${old?.path}`
@@ -168,7 +168,7 @@ export class Snapshots {
     return !!stored && tryRead(() => continues(stored)) === true
   }
 
-  /** Replaces the entries of fresh files by those of the content that was read. @returns the files that are not stored. */
+  /** Stores file contents, and updates the entries of fresh files to match what was read. @returns the files that are not stored. */
   private async storeContent(
     { folder, startsAtOnce }: ScanRequest,
     entries: Entry[],
@@ -211,7 +211,7 @@ export class Snapshots {
     return live
   }
 
-  /** Adds the results of those tasks in `--after` that have reached the folder already, whatever has happened to them there. */
+  /** Saves the snapshot with the already downloaded results of `--after` tasks, even if they have changed in the folder since. */
   private keep(request: ScanRequest, tree: Snapshot): ScanSummary {
     const { store } = this
     const { task, folder, followsEdits, delivered = [] } = request
@@ -249,7 +249,7 @@ export class Snapshots {
     })
   }
 
-  /** Whether the version in the folder is the result, or has all lines that it has appended. */
+  /** Whether the local version equals the result, or contains all lines that the result appended. */
   private contains(here: Entry | undefined, result: Entry | undefined, seen: SentEntry | undefined): boolean {
     if (!isFile(here) || !isFile(result)) return false
     const [own, other] = [this.store.content.find(here), this.store.content.find(result)]
@@ -258,7 +258,7 @@ export class Snapshots {
   }
 }
 
-/** The files and links that differ between two scans. One that is only left out now, as without `--with`, does not. */
+/** The files and links that differ between two scans. A path that still exists but is excluded, as without `--with`, does not count. */
 function differences(folder: string, before: ReadonlyMap<string, Entry>, now: readonly Entry[]): string[] {
   const old = new Map(before)
   const changed = now.filter((entry) => entry.kind !== 'folder' && !isSameEntry(old.get(entry.path), entry))

@@ -40,9 +40,9 @@ export class Store {
   readonly placed: PlacedResults
   readonly sent: KeptTrees
   readonly newest: KeptTrees
-  /** By folder: results are not placed during a snapshot. */
+  /** Serialises work per folder, so that no results are placed during a snapshot. */
   readonly turns = new Turns()
-  /** Lists whose content is being stored, and which nothing on disk names yet. */
+  /** Entries whose content is being stored. No manifest on disk refers to them yet, so this set protects them from eviction. */
   private readonly held = new Set<readonly Entry[]>()
   /** Counts the clean-ups that have deleted content. */
   evictions = 0
@@ -77,7 +77,7 @@ export class Store {
     return (tree.snapshot ? tree : this.sent.keep(task, unpackSnapshot(this, task, tree))) as Snapshot
   }
 
-  /** A snapshot that no task names is deleted when its folder is old. @throws CodedError `files.forgotten` */
+  /** Touches a snapshot's folder, because a snapshot that no task refers to expires by that age. @throws CodedError `files.forgotten` */
   renew(id: string): Snapshot {
     const tree = this.snapshotOf(id)
     utimesSync(this.sent.folderOf(id), new Date(), new Date())
@@ -88,14 +88,14 @@ export class Store {
     if (this.has(task)) writeFileSync(join(this.sent.folderOf(task), 'ended'), '')
   }
 
-  /** A file of the user as it is now, and the same under the stamps that a snapshot would give it. */
+  /** The current entry of a user's file, with its real stamps (`local`) and with those that a snapshot would give it (`listed`). */
   current(folder: string, path: string): { local: FileEntry; listed: FileEntry } | undefined {
     const stats = statIfExists(`${folder}/${path}`)
     const local = stats?.isFile() === true ? fileEntry(stats, path, Date.now()) : undefined
     return local && { local, listed: asPlaced(local, this.placed.of(folder, [path]).get(path)) }
   }
 
-  /** @returns the place of a version in the store, or else its stamps in the folder, if it is still there. */
+  /** @returns the version's path in the store, or else its entry in the user's folder if it is unchanged there. */
   locate(folder: string, entry: FileEntry): string | FileEntry | undefined {
     const stored = this.content.find(entry)
     const now = stored === undefined ? this.current(folder, entry.path) : undefined
@@ -117,7 +117,7 @@ export class Store {
     return granted
   }
 
-  /** Deletes the oldest content that no task needs until so many bytes fit. @returns the deleted bytes. */
+  /** Deletes the oldest content that no task needs until `bytes` fit. @returns the number of deleted bytes. */
   evict(bytes: number): number {
     if (!existsSync(this.content.root)) return 0
     const pending = this.log.trim()

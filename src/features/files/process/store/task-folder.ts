@@ -1,4 +1,4 @@
-/** Serves the folder of a task to its attempts, and knows later what each of them has seen. */
+/** Serves a task's folder to its attempts, and can later determine which file versions each attempt saw. */
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -41,7 +41,7 @@ export const COLLISION =
 export const HIDDEN =
   'the task gets the versions that the tasks in --after have made, and not those in the folder'
 export const NEWER = 'not in the snapshot of the task, and taken as it is now'
-/** The hash of a tree ends with its revision, so workers of all versions name that with their results. */
+/** A tree's hash ends with its revision, from this offset on, so workers of any version report the revision with their results. */
 const REVISION_AT = 52
 
 class TaskFolder {
@@ -105,7 +105,7 @@ class TaskFolder {
     const locate = ({ path }: FileEntry): string | FileEntry => {
       const found = this.store.locate(folder, this.layers.at(path, revision) as FileEntry)
       this.isDoubted ||= found === undefined
-      // The user has been told about this file, and a log may grow all the time.
+      // Served unchecked: the user has been warned about this file, and a log may keep growing.
       if (typeof found !== 'string' && about?.newer?.includes(path)) return `${folder}/${path}`
       if (found === undefined) throw new CodedError('files.changed', { path })
       return found
@@ -122,9 +122,9 @@ class TaskFolder {
   }
 
   /**
-   * The versions of some paths that a command has seen.
-   * @param about came with its results. A worker of version 0.2 says nothing.
-   * @param own the versions that it has made and delivered since.
+   * The versions of `paths` that a command saw.
+   * @param about the metadata of its results; absent from a worker of version 0.2.
+   * @param own the versions that the command itself has written and delivered since.
    */
   seen(
     paths: readonly string[],
@@ -150,14 +150,14 @@ class TaskFolder {
     return { seen: new Uint8Array(encodeManifest(entries)), hashes }
   }
 
-  /** Files that are neither in the store nor unchanged go as they are now. @returns whether the snapshot was rewritten for that. */
+  /** Updates the snapshot to the current version of files that changed without being stored. @returns whether it was rewritten. */
   refresh(): boolean {
     const { store, tree } = this
     const changed = new Set<Entry>(
       tree.entries.filter((entry) => isFile(entry) && !store.locate(tree.folder, entry)),
     )
     this.isDoubted = false
-    // A keeper has no folder that could stand in.
+    // A keeper has no user's folder from which to read current versions.
     if (changed.size === 0 || store.isKept(tree.folder)) return false
     const entries = tree.entries.flatMap((entry) =>
       !changed.has(entry)
@@ -217,7 +217,7 @@ class TaskFolder {
   }
 }
 
-/** A logged result as a task with this snapshot gets it. A merged text has stamps that follow from its content, so it can be made again. */
+/** Converts a logged result into a layer for this snapshot. A merged file's stamps derive from its content, so they are reproducible. */
 export function layerOf(
   { content }: Store,
   result: LoggedResult,
@@ -248,7 +248,7 @@ export function layerOf(
   return { ...result, entries: [...entries.values()], deleted, seen, merge, hasSeen }
 }
 
-/** The folders that were used last stay in memory, so that the next array member costs only what has changed. */
+/** Caches recently used task folders, so that only the changes are processed for the next array member. */
 export class TaskFolders {
   private readonly store: Store
   private readonly cached = new Map<string, { readonly folder: TaskFolder; readonly evictions: number }>()
@@ -257,7 +257,7 @@ export class TaskFolders {
     this.store = store
   }
 
-  /** A member has the snapshot of its array or group, unless it follows edits. @throws CodedError `files.forgotten` */
+  /** An array member or rank uses its parent's snapshot, unless it follows edits. @throws CodedError `files.forgotten` */
   of(
     { task, partOf }: { readonly task: string; readonly partOf?: string | undefined },
     isDoubted = false,

@@ -8,7 +8,7 @@ import { reading } from '../disk.ts'
 
 const BLOCK_BYTES_MIN = 128 * KiB
 const BLOCK_BYTES_MAX = 16 * MiB
-/** The keys and the tags of blocks. */
+/** The length of both a block's tag and the key that it is computed with. */
 export const TAG_BYTES = 16
 
 /** The size of the blocks of a file, so that most files have at most `fileBlocksUsual` of them. Both ends compute it from the manifest. */
@@ -20,7 +20,7 @@ export function blockBytes(size: number): number {
 
 export const sha256 = (bytes: Uint8Array): Buffer => hash('sha256', bytes, 'buffer')
 
-/** A file name that stands for a path of any length. */
+/** A fixed-length file name derived from a path of any length. */
 export const hashedName = (path: string): string => hash('sha256', path, 'hex').slice(0, 32)
 
 const NONCE = Buffer.alloc(12)
@@ -46,7 +46,7 @@ export const taggerOf = (key: Uint8Array, version: number): Tagger =>
 /** Content is compared in steps, so that new content is received meanwhile. */
 const STEP_BYTES = 2 * MiB
 
-/** How many blocks of the file that lies here can be compared with those of the source. */
+/** The number of blocks of the local file that can be compared with those of the source. */
 export function comparableBlocks({ entry, present }: WantedFile): number {
   if (present === undefined) return 0
   const block = blockBytes(entry.size)
@@ -55,7 +55,7 @@ export function comparableBlocks({ entry, present }: WantedFile): number {
     : Math.floor(Math.min(present.size, entry.size) / block)
 }
 
-/** Sends the tags of all blocks that can be compared. A block is overwritten only after its tag has left. */
+/** Sends the tags of all comparable blocks. A block is overwritten only after its tag has been sent. */
 export async function sendTags(
   folder: string,
   files: readonly WantedFile[],

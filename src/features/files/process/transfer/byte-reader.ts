@@ -3,15 +3,12 @@ import { CodedError, KiB, MiB } from '../../../../base/index.ts'
 import { HEADER_BYTES, type Header, malformed, readHeader } from './wire.ts'
 
 const CAPACITY = 4 * MiB
-/** Node.js decrypts what it has read before it obeys a pause. */
+/** Headroom for the data that Node.js still decrypts and delivers after a pause. */
 const MARGIN = 512 * KiB
 
-/**
- * Bytes of a connection, which are taken in any size without a promise for each piece. A piece that was taken is a view: it is valid until the next
- * `await`.
- */
+/** Buffers a connection's bytes, so that chunks of any size can be read without a promise each. A chunk is a view into the buffer, valid until the next `await`. */
 export class ByteReader {
-  /** It grows, because a large buffer for each small transfer would keep the garbage collector busy. */
+  /** Starts small and grows, because a large buffer for each small transfer would keep the garbage collector busy. */
   private buffer = Buffer.allocUnsafe(KiB)
   private start = 0
   private end = 0
@@ -20,7 +17,7 @@ export class ByteReader {
   private ended: Error | undefined
   private waiting: (PromiseWithResolvers<void> & { readonly bytes: number }) | undefined
 
-  /** The socket of a receiver calls `take` itself (`onread`), which saves a buffer for each 16 KiB. */
+  /** With `isFed`, the receiver's socket calls `put` itself (`onread`), which saves allocating a buffer per 16 KiB. */
   attach(socket: TLSSocket, isFed: boolean): void {
     this.socket = socket
     if (!isFed) socket.on('data', (bytes: Buffer) => void (this.put(bytes) || socket.pause()))
@@ -41,7 +38,7 @@ export class ByteReader {
     return this.end - this.start
   }
 
-  /** Waits until so many bytes are there. @param bytes at most 1 MiB */
+  /** Waits until `bytes` are buffered. @param bytes at most 1 MiB */
   async wait(bytes: number): Promise<void> {
     if (this.available >= bytes) return
     if (this.ended !== undefined) throw this.ended
@@ -83,7 +80,7 @@ export class ByteReader {
     this.waiting = undefined
   }
 
-  /** The reader continues when everything that the system has was read, and not with the first 16 KiB of it. */
+  /** Deferred, so that the reader resumes after all pending socket data has been read, not just the first 16 KiB. */
   private wake(): void {
     const { waiting } = this
     this.waiting = undefined

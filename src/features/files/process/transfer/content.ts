@@ -5,12 +5,12 @@ import { failedSchema, KIND, malformed } from './wire.ts'
 /** The largest part of a file that is written at once. */
 const PART_BYTES = 512 * KiB
 
-/** A part of a file: bytes, or how many of them are zero or as they were. */
+/** A part of a file: literal bytes, or the length of a run of zeros or of unchanged bytes. */
 type Part =
   | { readonly kind: typeof KIND.data; readonly bytes: Buffer }
   | { readonly kind: typeof KIND.zeros | typeof KIND.same; readonly length: number }
 
-/** The content of all wanted files, which arrives in a row. */
+/** The content of all wanted files, which arrives as one sequential stream. */
 export class IncomingContent {
   private readonly reader: ByteReader
   /** Bytes that were transferred. */
@@ -31,7 +31,7 @@ export class IncomingContent {
     return this.reader.take(bytes)
   }
 
-  /** The next part of a file of which so many bytes are missing. Its bytes are valid until the next call. */
+  /** Reads the next part of a file, at most `missing` bytes. The returned bytes are valid until the next call. */
   async next(missing: number): Promise<Part> {
     if (this.left === 0) await this.begin()
     const length = Math.min(missing, this.left)

@@ -1,4 +1,4 @@
-/** `populi cp` at the machine that gets the files. */
+/** The receiving side of `populi cp`. */
 
 import {
   chmodSync,
@@ -39,19 +39,19 @@ interface CopyOrder extends CopyRequest {
   readonly merge?: Merge
 }
 
-/** For a target that has changes of its own. */
+/** Hooks for copying into a target that has local changes. */
 export interface Merge {
   begin(entries: readonly Entry[]): void
   /** Whether the target stays as it is at this path. */
   leaves(entry: Entry, here: Stats | undefined): boolean
-  /** @param isSame the file here has the content already. */
+  /** @param isSame the local file already has this content. */
   beforePut(entry: Entry, isSame: boolean): void
 }
 
 /**
- * Copies what differs from a file or folder to a path of the user. It arrives beside that path first, so nobody sees half a file. Other files in a folder
- * that is there stay.
- * @returns the files that have changed, too.
+ * Copies a file or folder to a user's path, transferring only the differences. Files are staged beside that path, so a partial file is
+ * never visible. Other files in an existing folder are kept.
+ * @returns a summary, and the changed files.
  */
 export async function copyTree(
   order: CopyOrder,
@@ -84,7 +84,10 @@ export async function copyTree(
   return { copied, changed, told }
 }
 
-/** `scp -r` would put the source into such a folder. Version 0.2 has left no record, so its copies are known by their times. */
+/**
+ * Rejects a non-empty folder that is not an earlier copy, because `scp -r` would copy into it. Version 0.2 left no record, so its copies
+ * are recognised by their modification times.
+ */
 function requireEarlierCopy({ to, records, source }: CopyOrder, entries: readonly Entry[]): void {
   if (statIfExists(to)?.isDirectory() !== true || readdirSync(to).length === 0) return
   const isCopied = (entry: Entry): boolean => {
@@ -147,7 +150,7 @@ class Copy {
     return { changed, bytes: sizeOf(changed).bytes - (basisBytes - sameBytes) }
   }
 
-  /** The paths at which the target may differ from the tree, with what is there. */
+  /** The paths at which the target may differ from the tree, with their current stats. */
   private differing(): Map<string, Stats | undefined> {
     const { placed, old } = this
     const found = new Map<string, Stats | undefined>()
@@ -194,7 +197,7 @@ class Copy {
     return applyChanges(this.transfer, changes, { folder, record, placed })
   }
 
-  /** @param isSame the file here has the content already. */
+  /** @param isSame the local file already has this content. */
   private put(entry: Entry, staging: Staging, here: Stats | undefined, isSame: boolean): void {
     const [staged, location] = [`${staging.folder}/${entry.path}`, this.at(entry)]
     try {
@@ -216,7 +219,7 @@ class Copy {
   }
 }
 
-/** A link to a folder is no folder here, because the files could land anywhere. */
+/** Rejects a symbolic link to a folder, through which files could be written anywhere. */
 function requireFolder(path: string, found = lstatSync(path)): void {
   if (!found.isDirectory())
     throw new CodedError('files.unwritable', { path, reason: 'there is something else with this name' })

@@ -34,7 +34,7 @@ interface FilePlacerInit {
   readonly onBytes: (bytes: number) => void
 }
 
-/** Writes the wanted files into a folder. Nothing is synced: what a transfer that broke off has written is compared again. */
+/** Writes the wanted files into a folder. No fsync is needed: the output of an interrupted transfer is compared again. */
 export class FilePlacer {
   /** The number of bytes that were reused from the basis of a file. */
   basisBytes = 0
@@ -62,7 +62,7 @@ export class FilePlacer {
       const file = this.open(wanted, keepsOld)
       if (whole === undefined) ftruncateSync(file, entry.size)
       const nowMs = Date.now()
-      // `make` and others stumble over times in the future.
+      // Modification times in the future confuse `make` and other tools.
       const mtimeMs = Math.min(mtimeOf?.(wanted, this.hasChanged) ?? entry.mtimeMs, nowMs)
       futimesSync(file, nowMs / 1000, mtimeMs / 1000)
       return fstatSync(file)

@@ -7,8 +7,8 @@ import { fileEntry, folderEntry, isPrivate, walk } from '../walk.ts'
 import { ServedTree } from './served-tree.ts'
 
 /**
- * A file or folder as `populi cp` copies it. A symbolic link that leads out of it becomes a copy of what it leads to, because it would lead nowhere
- * on the other machine.
+ * The tree that `populi cp` serves. A symbolic link that points outside it is replaced with a copy of its target, because the link would
+ * dangle on the other machine.
  */
 export function pathTree(path: string, deleted: readonly string[] = []): ServedTree {
   const stats = statsOf(path)
@@ -25,7 +25,7 @@ export function pathTree(path: string, deleted: readonly string[] = []): ServedT
   return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
 }
 
-/** A file or folder in the copy of a running command, without anything that a link leads to. */
+/** A file or folder in the copy of a running command. Symbolic links are not followed. */
 export function treeWithin(within: string, path: string): ServedTree {
   if (!staysIn(within, relative(within, path)))
     throw new CodedError('files.changed', { path: basename(path) })
@@ -47,7 +47,7 @@ function statsOf(path: string): Stats {
   }
 }
 
-/** @param around the folders that this one lies in. A link back to one of them would never end. */
+/** @param around the folders already being listed. Following a link back to one of them would loop forever. */
 function listed(folder: string, around: readonly string[], skip: (path: string) => void): Entry[] {
   return walk(folder, undefined, skip).flatMap((entry) => {
     if (entry.kind !== 'link' || linkStaysInside(entry.path, entry.target)) return entry

@@ -16,9 +16,9 @@ const STAMPS = 4
 const recordSchema = z.strictObject({
   hash: z.string(),
   manifest: bytesSchema,
-  /** The stamps here, of each entry: size, modification time, change time and inode. All are zero for what is no file, or was not placed. */
+  /** Each entry's local stamps: size, modification time, change time and inode. All zero if it is not a file, or was not placed. */
   local: bytesSchema,
-  /** One byte for each entry: 1 if no later change at the source can hide behind the same stamps. */
+  /** One byte per entry: 1 if any later change at the source is certain to change its stamps. */
   settled: bytesSchema,
 })
 
@@ -38,7 +38,7 @@ export class PlacedTree {
     this.settled = settled
   }
 
-  /** Nothing of the tree is placed yet. */
+  /** Creates a record in which no entry is placed yet. */
   static of(hash: string, manifest: Uint8Array): PlacedTree {
     const entries = decodeManifest(manifest)
     const local = new Float64Array(entries.length * STAMPS)
@@ -91,7 +91,7 @@ export class PlacedTree {
     return { source, local: this.localAt(index), isSettled: this.settled[index] === 1 }
   }
 
-  /** Whether a file is as it was placed, and no change at the source can hide behind its stamps. */
+  /** Whether a file is unchanged since it was placed, and any change at the source would show in the source's stamps. */
   isUnchanged(index: number, { size, mtimeMs, ctimeMs, ino }: Stamps): boolean {
     const { local, settled } = this
     const at = index * STAMPS

@@ -28,9 +28,9 @@ import type { Staging } from './staging.ts'
 import { type Received, type Receiving, type Running, type Told, Transfer } from './transfer.ts'
 
 /**
- * Downloads a whole tree to a disk of the user. Names that this disk cannot tell apart get `label`.
+ * Downloads a tree to the user's disk. Names that collide on that disk are renamed with `label`.
  * @param choose limits the download to some of the entries.
- * @throws CodedError. The next call uses what has arrived.
+ * @throws CodedError. The next call resumes from what has arrived.
  */
 export async function pull(
   source: Source,
@@ -64,11 +64,11 @@ export const stagedEntries = (folder: string, entries: readonly Entry[], label: 
 interface Target extends Receiving {
   /** Where `placed` is written, also after a failure. */
   readonly record: string | undefined
-  /** Those of `placed`, under the names that they get. */
+  /** The entries of `placed`, under their local names. */
   readonly entries?: readonly Entry[]
-  /** Puts content of this machine in the place of wanted files, when their folders exist. */
+  /** Seeds the wanted files with content already on this machine. Called once their folders exist. */
   readonly preload?: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
-  /** Makes way when a folder whose name is needed has something left in it. */
+  /** Moves aside a non-empty folder whose name is needed. */
   readonly moveAway?: (path: string) => void
 }
 
@@ -93,8 +93,8 @@ export async function applyChanges(
 }
 
 /**
- * Makes a folder ready for the files of a tree: deletes what is not in it, and makes its folders and links.
- * @param moveAway makes way when a folder whose name is needed has something of this machine in it.
+ * Prepares a folder for a tree's files: deletes extra entries, and creates the tree's folders and links.
+ * @param moveAway moves aside a folder whose name is needed, but that still has machine-specific files.
  */
 function prepareFolder(
   folder: string,
@@ -121,7 +121,7 @@ function prepareFolder(
   for (const { path, target } of links) attempt(path, (location) => symlinkSync(target, location))
 }
 
-/** Python would still import a folder that has only its `__pycache__` left. @returns `false` if it has more, and stays. */
+/** Also removes a folder with only caches like `__pycache__`, which Python would still import. @returns `false` if it has other content. */
 function removeFolder(location: string): boolean {
   try {
     rmdirSync(location)
@@ -133,10 +133,7 @@ function removeFolder(location: string): boolean {
   return true
 }
 
-/**
- * Refuses a tree in which two names are one on the disk of a folder, as on most disks of macOS.
- * @throws CodedError `files.same_name`
- */
+/** Rejects a tree with two names that collide on the folder's file system, as they can on macOS. @throws CodedError `files.same_name` */
 export function requireDistinctNames(folder: string, entries: readonly Entry[]): void {
   const collision = findCollision(
     entries.map(({ path }) => path),
@@ -148,7 +145,7 @@ export function requireDistinctNames(folder: string, entries: readonly Entry[]):
 
 /** Probes with a temporary file which names the file system distinguishes. */
 function namesOf(folder: string, entries: readonly Entry[]): DiskNames {
-  // A short list is checked sooner than the disk.
+  // Checking a short list for collisions is faster than probing the disk.
   const few = entries.length < LIMITS.namedPathsMax && entries.map(({ path }) => path)
   if (few && !findCollision(few, { hasCases: false, hasForms: false }))
     return { hasCases: true, hasForms: true }

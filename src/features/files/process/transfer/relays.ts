@@ -14,7 +14,7 @@ type Answer = Result<'relay'>
 export class Relays {
   private readonly open = new Map<string, Upload>()
 
-  /** Resolves with the server's answer, which may come before it has the whole file. @throws CodedError of the transfer */
+  /** Resolves with the server's answer, which may come before the whole file is sent. @throws CodedError of the transfer */
   async relay({ id, from, url, size }: Request<'relay'>, running: Running): Promise<Answer> {
     const upload = this.open.get(id) ?? new Upload(url, size)
     this.open.set(id, upload)
@@ -30,7 +30,7 @@ export class Relays {
     return upload.answer
   }
 
-  /** A server drops a body that is incomplete. */
+  /** Closes the request. The server discards an incomplete body. */
   end(id: string): null {
     this.open.get(id)?.close()
     this.open.delete(id)

@@ -5,7 +5,7 @@ import { CodedError, KiB, LIMITS, trySideBySide } from '../../../../base/index.t
 import type { Source } from '../operations.ts'
 import { ByteReader } from './byte-reader.ts'
 
-/** With a key that both sides know, OpenSSL supports only ciphers with SHA-256. The curve is that of the nodes, and halves the time of a handshake. */
+/** With a pre-shared key, OpenSSL supports only SHA-256 ciphers. The curve is the one that nodes use, and halves the handshake time. */
 export const TLS = {
   minVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256',
@@ -21,10 +21,10 @@ export interface Channel {
 
 /** The open connections that this process has made, with their hosts. */
 const dialled = new Map<TLSSocket, string>()
-/** The nodes have another path by then, on which the transfer continues. */
+/** This idle timeout can be short, because the transfer continues on the nodes' new network path. */
 const DOUBTED_SILENT_MS = 1500
 
-/** The nodes have changed to another path, so a transfer on this one gets little time before it counts as broken. */
+/** Shortens the idle timeout of connections to `host`, after the nodes have switched to another network path. */
 export function doubtHost(host: string): null {
   for (const [socket, to] of dialled) {
     if (to !== host) continue
@@ -64,7 +64,7 @@ function dialOne(
   const options = {
     secureContext,
     ...way,
-    // Only the key counts: without it, a server would have to show a certificate, and none is accepted.
+    // Only the pre-shared key authenticates: a server without it would have to present a certificate, and all are rejected.
     checkServerIdentity: () => new CodedError('net.files_not_served'),
     pskCallback: () => ({ identity: id, psk: Buffer.from(key, 'base64url') }),
     onread: {
@@ -94,8 +94,8 @@ function dialOne(
 const SILENT_POLLS_MAX = 6
 
 /**
- * Ends a connection on which no byte moves. The usual timeout of a socket would also end one whose process was busy for that long, such as with a disk that
- * takes no more, because it does not wait for the bytes that have arrived meanwhile.
+ * Destroys an idle connection. A normal socket timeout would also fire after this process was blocked that long, such as by a stalled
+ * disk, because it does not first read the bytes that arrived meanwhile.
  */
 export function endWhenSilent(
   socket: Pick<Socket, 'bytesRead' | 'bytesWritten' | 'destroy' | 'once'>,

@@ -20,11 +20,11 @@ import {
   writeHeader,
 } from './wire.ts'
 
-/** Larger files are read in pieces, so that zeros are found and other transfers get their turn. */
+/** Larger files are read in chunks, to detect runs of zeros and to let other transfers proceed. */
 const PIECE_BYTES = 256 * KiB
 const ZEROS = Buffer.alloc(PIECE_BYTES)
 const WANTED_BYTES_MAX = 8 * LIMITS.folderEntriesMax + KiB
-/** An interval in which the other side hears something, even if it has all blocks. */
+/** The receiver gets a message at least this often, even if it already has all blocks. */
 const TELL_MS = 200
 
 interface Wanted {
@@ -100,7 +100,7 @@ function pairs(bytes: Uint8Array): (readonly [number, number])[] {
   ])
 }
 
-/** Writes packs to the socket. Each leaves while the next one is filled. */
+/** Writes packs to the socket. Each is sent while the next one is being filled. */
 async function writePacks(packs: AsyncIterable<Buffer>, socket: TLSSocket): Promise<void> {
   const closed = once(socket, 'close').then(() => Promise.reject(new CodedError('net.files_interrupted')))
   closed.catch(() => undefined)
@@ -112,7 +112,7 @@ async function writePacks(packs: AsyncIterable<Buffer>, socket: TLSSocket): Prom
   await Promise.race([written, closed])
 }
 
-/** The content of all wanted files, in packs that `Outgoing` uses again. */
+/** The content of all wanted files, in packs whose buffers `Outgoing` reuses. */
 class Content implements AsyncIterable<Buffer> {
   private readonly tree: ServedTree
   private readonly wanted: Wanted
@@ -197,7 +197,7 @@ class Content implements AsyncIterable<Buffer> {
     }
   }
 
-  /** Adds a piece that is already in its place. */
+  /** Adds a chunk that was already written into the pack's buffer. */
   private add(piece: Buffer): void {
     if (piece.equals(ZEROS.subarray(0, piece.length))) this.outgoing.mark(KIND.zeros, piece.length)
     else this.outgoing.add(piece.length)
@@ -220,18 +220,18 @@ const PACK_BYTES = DATA_BYTES + KiB
 const PACKS = 2
 
 /**
- * Collects content in packs of 1 MiB. Files are read directly into a pack, so their bytes are copied only once more, when they are encrypted. The packs
- * are used in turn: one that was taken must have left when the next one is taken.
+ * Collects content in packs of 1 MiB. Files are read directly into a pack, so their bytes are copied only once more, for encryption. The
+ * buffers alternate: a taken pack must have been sent by the time the next one is taken.
  */
 class Outgoing {
   private readonly packs: Buffer[] = []
   private readonly packBytes: number
   private turn = 0
   private end = 0
-  /** Where the header of the open message with data is. */
+  /** The header offset of the data message that is being built. */
   private open: number | undefined
 
-  /** @param bytesMax all that will be sent. */
+  /** @param bytesMax an upper bound on the total bytes to send. */
   constructor(bytesMax: number) {
     this.packBytes = Math.min(PACK_BYTES, bytesMax)
   }
@@ -246,7 +246,7 @@ class Outgoing {
     return DATA_BYTES - this.end
   }
 
-  /** Where the next data belong. `add` says how many there are. @param bytes at most `freeBytes` */
+  /** Returns the buffer for the next data; call `add` with the number of bytes written. @param bytes at most `freeBytes` */
   space(bytes: number): Buffer {
     const from = this.end + (this.open === undefined ? HEADER_BYTES : 0)
     return this.pack.subarray(from, from + bytes)

@@ -17,17 +17,17 @@ interface ServedTreeInit {
   /** Files that were sent, and that the command has deleted. */
   readonly deleted?: readonly string[]
   readonly about?: About | undefined
-  /** Whether a symbolic link in the place of a file stands for what it leads to. */
+  /** Whether a symbolic link at a file's path is followed. */
   readonly isFollowed?: boolean
-  /** A running command can change this folder. A file that a new link has put outside of it is refused. */
+  /** Opened files must be inside this folder, because a running command can add links that lead out of it. */
   readonly within?: string | undefined
-  /** Whether the tree is a single file that somebody has named. */
+  /** Whether the tree is a single file instead of a folder. */
   readonly isFile?: boolean
   /** How a file may differ from its entry when it has been read. By default it may not. */
   readonly tolerates?: 'growth' | 'changes'
-  /** Names the tree, instead of the hash of its manifest. */
+  /** Overrides the tree's identifier, which defaults to the hash of its manifest. */
   readonly hash?: string
-  /** Gives the place of a file that needs no check, or else the stamps that it has in the folder. */
+  /** Returns the path of a file that needs no change check, or else the entry with the file's expected stamps in the folder. */
   readonly locate?: (entry: FileEntry) => string | FileEntry
 }
 
@@ -51,7 +51,7 @@ export class ServedTree {
     this.hash = init.hash ?? sha256(this.manifest).toString('hex')
   }
 
-  /** Its content is that of the manifest if `check` does not throw. */
+  /** The content read from the file matches the manifest unless `check` throws. */
   open(entry: FileEntry): OpenFile {
     const { folder, locate, isFollowed = false, tolerates, within } = this.init
     const found = locate?.(entry) ?? entry
@@ -65,7 +65,7 @@ export class ServedTree {
 
 function open(location: string, { path }: FileEntry, isFollowed: boolean): number {
   try {
-    // Without O_NONBLOCK, a pipe that has taken the name would block the process.
+    // Without O_NONBLOCK, a named pipe that has replaced the file would block the process.
     return openSync(
       location,
       constants.O_RDONLY | constants.O_NONBLOCK | (isFollowed ? 0 : constants.O_NOFOLLOW),

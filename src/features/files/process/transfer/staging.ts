@@ -5,10 +5,10 @@ import { textOf, writeError } from '../disk.ts'
 import { type KeptTree, KeptTrees } from '../kept-trees.ts'
 import type { Told } from './transfer.ts'
 
-/** It hides the folder from git. */
+/** Hides the staging folder from git. */
 const IGNORE = '.gitignore'
 
-/** A place in a folder of the user where files arrive before they get their names. After an interruption, the same id gives the same place. */
+/** A staging area in the user's folder, where files arrive before they are moved into place. The same id reopens it after an interruption. */
 export class Staging {
   /** Where files arrive. */
   readonly folder: string

@@ -23,11 +23,11 @@ export interface Running {
 
 /** The source's description of its tree. */
 export interface Told {
-  /** The record that the receiver had, if the tree is still the same. */
+  /** The receiver's existing record if the tree is unchanged, otherwise a new one. */
   readonly placed: PlacedTree
   /** Files that were sent, and that the command has deleted. */
   readonly deleted: readonly string[]
-  /** The tree is a single file that somebody has named. */
+  /** The tree is a single file instead of a folder. */
   readonly isFile: boolean
   /** Absent when the source has version 0.2. */
   readonly about?: About | undefined
@@ -40,14 +40,14 @@ export interface Receiving {
   /** Gets the stamps of each file that is written. */
   readonly placed: PlacedTree
   readonly mtimeOf?: MtimeOf | undefined
-  /** The disk is one of the user, and must not be filled up. */
+  /** The target is a user's disk, on which a reserve of free space must remain. */
   readonly leavesReserve?: boolean | undefined
 }
 
 export interface Received {
   /** Bytes that were transferred. */
   readonly bytes: number
-  /** Bytes that were found in a `basis`, and the files that were equal to theirs and so were not written. */
+  /** The bytes reused from a `basis`, and the files that were not written because they equal their basis. */
   readonly basisBytes: number
   readonly asBasis: ReadonlySet<WantedFile>
 }
@@ -67,7 +67,7 @@ export class Transfer {
     this.report = report
   }
 
-  /** @param old what the last transfer to the same place has left. @throws CodedError */
+  /** @param old the record of the last transfer to the same destination. @throws CodedError */
   static async open(
     source: Source,
     old: PlacedTree | undefined,
@@ -97,14 +97,14 @@ export class Transfer {
     this.channel.socket.destroy()
   }
 
-  /** Whether no change at the source after this transfer can hide behind the same stamps. */
+  /** Whether the file is old enough that any later change at the source also changes its stamps. */
   isSettled({ entry }: Pick<WantedFile, 'entry'>): boolean {
     return entry.ctimeMs < this.told.nowMs - LIMITS.folderFreshMs
   }
 
   /**
-   * Receives first the files that are sent as a whole, and then the others. Can be called once.
-   * @throws CodedError that tells why the transfer has failed. The next one uses what has arrived.
+   * Receives the files that are sent whole, then those sent as differences. Can be called once.
+   * @throws CodedError with the cause of the failure. The next transfer resumes from what has arrived.
    */
   async receive(files: readonly WantedFile[], receiving: Receiving): Promise<Received> {
     const asBasis = new Set<WantedFile>()
@@ -135,10 +135,7 @@ export class Transfer {
     return { bytes: content.transferred, basisBytes: placer.basisBytes, asBasis }
   }
 
-  /**
-   * Passes the only file of the tree on from `offset`, instead of writing it to a disk.
-   * @param write may use the bytes until it has resolved.
-   */
+  /** Streams the tree's only file to `write`, starting at `offset`. @param write may use the bytes until its promise resolves. */
   async stream(size: number, offset: number, write: (bytes: Buffer) => Promise<void>): Promise<void> {
     const [entry] = this.told.placed.entries
     if (!this.told.isFile || entry?.kind !== 'file' || entry.size !== size)
@@ -166,7 +163,7 @@ export class Transfer {
   }
 }
 
-/** A file that has other names as well, or that may not be written, is replaced and not changed. */
+/** Whether the existing file can be updated in place. A hard-linked or read-only file is replaced instead. */
 function isUsable(folder: string, { entry, basis }: WantedFile): boolean {
   if (basis !== undefined) return true
   const { mode, nlink } = lstatSync(`${folder}/${entry.path}`)

@@ -22,17 +22,17 @@ interface Offer {
 }
 
 /**
- * Offers trees on one port, which is open only while there are any. Each tree has a key of its own. The port is open on loopback and
- * where the node listens for other nodes (P6). Elsewhere, transfers pass through the connection of the nodes.
+ * Serves trees on one port, which is open only while a tree is served. Each tree has its own key. The port is bound to loopback and to
+ * the node's listen addresses (P6). Otherwise, transfers are tunnelled through the connection between the nodes.
  */
 export class TreeServer {
   private readonly offers = new Map<string, Offer>()
-  /** The tree that a connection has proved to know. */
+  /** The tree whose key each connection used in its TLS handshake. */
   private readonly asked = new WeakMap<TLSSocket, Offer>()
   private readonly tls = this.createTls()
   private hosts: readonly string[] = [LOOPBACK]
   private readonly listeners = new Map<string, Server>()
-  /** Each change of the listeners waits for the one before. */
+  /** Changes to the listeners are chained on this promise, so they run one at a time. */
   private port: Promise<number> | undefined
 
   /** Sets the addresses on which the node listens. Running transfers go on. */
@@ -70,7 +70,7 @@ export class TreeServer {
     this.port = undefined
   }
 
-  /** @param wanted 0 for a free one. @returns the port. */
+  /** @param wanted the port, or 0 for any free port. @returns the bound port. */
   private async listen(wanted: number): Promise<number> {
     for (const [host, listener] of this.listeners) {
       if (this.hosts.includes(host)) continue
@@ -86,7 +86,7 @@ export class TreeServer {
         await once(listener.listen(port, host), 'listening')
         port = (listener.address() as AddressInfo | null)?.port ?? port
       } catch (thrown) {
-        // A further address may be gone, or have the port in use. The tunnel through the nodes serves it then.
+        // An additional address may be gone, or have the port in use. Its peers then use the tunnel through the nodes.
         this.listeners.delete(host)
         if (port === 0) throw thrown
       }
@@ -106,7 +106,7 @@ export class TreeServer {
       },
     })
     server.on('secureConnection', (socket) => this.connected(socket))
-    // A stranger that does not know a key is turned away without a word.
+    // A client without a valid key is rejected silently.
     server.on('tlsClientError', () => undefined)
     return server
   }

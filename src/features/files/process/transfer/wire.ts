@@ -24,9 +24,9 @@ export const KIND = {
   wanted: 2,
   tree: 3,
   data: 4,
-  /** So many bytes are zero. They are not transferred. */
+  /** A run of `length` zero bytes, which are not transferred. */
   zeros: 5,
-  /** So many bytes are the same in the older version. */
+  /** A run of `length` bytes that are the same in the receiver's older version. */
   same: 6,
   end: 7,
   failed: 8,
@@ -60,7 +60,7 @@ export const malformed = (reason: string): CodedError =>
 
 const hash = z.string().regex(/^[0-9a-f]{64}$/)
 
-/** Populi 0.2 speaks version 1, and refuses fields that it does not know. A receiver learns the version of a source from its node. */
+/** Populi 0.2 speaks version 1, and rejects unknown fields. A receiver learns a source's version from the source's node. */
 export const VERSION = 3
 
 const path = z.string().max(LIMITS.copyPathCharsMax)
@@ -71,7 +71,7 @@ export const helloSchema = z.strictObject({
   has: hash.optional(),
   /** From version 3 on: the receiver wants this earlier revision of a task's folder. */
   revision: hash.optional(),
-  /** From version 3 on: it has the revision `since` apart from these paths, so a list of the differences is enough. */
+  /** From version 3 on: the receiver has revision `since` except at these paths, so it needs only the differences. */
   changes: z.object({ since: hash, paths }).optional(),
 })
 export type Hello = z.infer<typeof helloSchema>
@@ -84,7 +84,7 @@ export const submittedSchema = z.object({
   order: number,
   after: z.array(z.array(number)).max(LIMITS.resultsNeededTasksMax),
   edited: z.array(z.tuple([path, number, number])),
-  /** In a folder with a Makefile or the like: results with their times at home (`../placing/unseen-edits.ts`). */
+  /** In a folder with a Makefile or similar: backdated results with their mtimes on the submitter (`../placing/unseen-edits.ts`). */
   backdated: z.array(z.tuple([path, number])).optional(),
   pinned: paths,
   /** The paths of `--with` and `--checkpoint`. */
@@ -93,7 +93,7 @@ export const submittedSchema = z.object({
   downloaded: id.optional(),
 })
 
-/** Says whose results a tree has, and which versions of their paths the command has seen. */
+/** Identifies the task that produced a tree of results, and the versions of its paths that the command saw. */
 export const resultSchema = z.object({
   id,
   task: id,
@@ -101,7 +101,7 @@ export const resultSchema = z.object({
   order: number,
   node: id,
   deletes: z.boolean(),
-  /** `isLayer`: later tasks see it. `isInterim`: later results of the task replace it. `mayOverlap`: the task has delivered before. */
+  /** `isLayer`: later tasks see this result. `isInterim`: the task's later results replace it. `mayOverlap`: the task delivered files before. */
   isLayer: z.boolean(),
   isInterim: z.boolean(),
   mayOverlap: z.boolean(),
@@ -120,19 +120,19 @@ export type GitState = z.infer<typeof gitStateSchema>
 
 /** The metadata of a tree besides its entries. */
 export const aboutSchema = z.object({
-  /** A user's folder has the paths that stay on the worker, the commit, and files that are newer than the task. */
+  /** For a user's folder: the paths that stay on the worker, the commit, and the files that are newer than the task. */
   keep: z.array(path).max(LIMITS.keptPathsMax).optional(),
   git: gitStateSchema.optional(),
   newer: paths.optional(),
-  /** Results have the hash of the tree with which the command began, and the optional files of it that the copy lacked. */
+  /** For results: the hash of the tree that the command started with, and that tree's optional files that the copy lacked. */
   basis: hash.optional(),
   unseen: paths.optional(),
-  /** The tree has only what `changes` of the greeting has asked for. */
+  /** The tree has only the differences requested with `changes` in the hello message. */
   isPartial: z.boolean().optional(),
-  /** A snapshot on its way to a keeper, and a result on its way from there. */
+  /** `submitted` is set for a snapshot sent to a keeper, and `result` for a result sent from one. */
   submitted: submittedSchema.optional(),
   result: resultSchema.optional(),
-  /** The results at a keeper of version 0.3 have the versions that they replace or delete. */
+  /** For results from a keeper of version 0.3: the versions that they replace or delete. */
   seen: z
     .array(
       z.discriminatedUnion('kind', [
@@ -143,10 +143,10 @@ export const aboutSchema = z.object({
     )
     .max(LIMITS.folderEntriesMax)
     .optional(),
-  /** Checkpoints list the files that exist and are not in the tree, and those of them that will be complete soon. */
+  /** For checkpoints: the files that exist but are not served, and the subset that is still being written. */
   withheld: paths.optional(),
   writing: paths.optional(),
-  /** A copied folder says whether only its owner has any permission, and what cannot be copied. */
+  /** For a copied folder: whether only its owner has permissions, and the paths that cannot be copied. */
   isPrivate: z.boolean().optional(),
   skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
 })
@@ -160,9 +160,9 @@ export const treeSchema = z.strictObject({
   nowMs: z.number(),
   /** Files that were sent, and that the command has deleted. */
   deleted: z.array(z.string()).max(LIMITS.folderEntriesMax),
-  /** With it, both sides compute the tags of blocks. */
+  /** The key with which both sides compute the tags of blocks. */
   key: bytesSchema.refine(({ length }) => length === TAG_BYTES),
-  /** The tree is a single file, which the receiver may call otherwise. */
+  /** The tree is a single file, which the receiver may save under another name. */
   isFile: z.boolean(),
   /** From version 2 on. */
   about: aboutSchema.optional(),
@@ -172,7 +172,7 @@ export const treeSchema = z.strictObject({
 export const wantedSchema = z.strictObject({
   whole: bytesSchema,
   partly: bytesSchema,
-  /** The bytes to leave out at the start of each whole file. Only nodes with the feature `model_copies` know it. */
+  /** The number of bytes to skip at the start of each whole file. Only nodes with the feature `model_copies` support it. */
   offset: z.int().min(0).optional(),
 })
 

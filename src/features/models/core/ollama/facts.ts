@@ -1,7 +1,7 @@
-/** Facts about a model, and the answer to `/api/show` that is made of them. */
+/** Collects facts about a model, and builds the response to `/api/show` from them. */
 import { z } from 'zod'
 
-/** `undefined` where the server does not tell. */
+/** A field is `undefined` if the server does not report it. */
 interface ModelFacts {
   readonly contextTokens: number | undefined
   readonly parameters: number | undefined
@@ -39,7 +39,7 @@ export function factsOf(entry: unknown, props: unknown): ModelFacts {
   }
 }
 
-/** Typed clients refuse a model that lacks one of these fields. */
+/** Clients with strict response types reject a model that lacks any of these fields. */
 export const UNKNOWN_DETAILS = {
   parent_model: '',
   format: '',
@@ -50,14 +50,14 @@ export const UNKNOWN_DETAILS = {
 } as const
 
 /**
- * Clients leave out tools and images for a model without the capability, and say nothing. So both are claimed unless the
- * server denies them, and a server that lacks them answers with an error.
+ * Clients silently drop tools and images if a model lacks the capability. So both are advertised unless the server denies them, and a
+ * server that lacks them returns an error.
  */
 export const showAnswer = (name: string, facts: ModelFacts): object => ({
   modelfile: '',
   template: '',
   details: UNKNOWN_DETAILS,
-  // Continue shortens its prompts to this length.
+  // The editor extension Continue truncates its prompts to this length.
   parameters: facts.contextTokens === undefined ? '' : `num_ctx ${facts.contextTokens}`,
   model_info: {
     // Clients find the length of the context under the name of the architecture.

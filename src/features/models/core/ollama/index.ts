@@ -1,4 +1,4 @@
-/** Translates ollama's dialect for servers that speak OpenAI's: requests one way, and answers the other (ADR 0094). */
+/** Translates requests from ollama's API to OpenAI's, and the responses back (ADR 0094). */
 export { factsOf, showAnswer, UNKNOWN_DETAILS } from './facts.ts'
 export { type Translation, translate } from './requests.ts'
 export { emptyAnswer } from './text-answer.ts'

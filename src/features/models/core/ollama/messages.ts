@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { CodedError } from '../../../../base/index.ts'
 
 const text = z.string().nullish()
-/** It is passed on unread, so that the keys keep their order and none is lost. */
+/** Passes an object through unchanged, so that all its keys are kept in order. */
 export const anyObject = z.custom<Readonly<Record<string, unknown>>>(
   (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
   'expected object',
@@ -30,7 +30,7 @@ interface OpenCall {
 /** OpenAI's dialect links a result to its call by an id. Most clients of ollama give only the tool's name, or the order. */
 export function openAiMessages(messages: readonly Message[]): readonly object[] {
   let ids = 0
-  // The templates of Mistral require nine letters or digits.
+  // Mistral's chat templates require ids of nine letters or digits.
   const newId = (): string => `call${String(++ids).padStart(5, '0')}`
   let open: OpenCall[] = []
   return messages.map((message) => {
@@ -69,7 +69,7 @@ function contentOf({ content, images }: Message): string | readonly object[] {
   return images?.length ? [...images.map(mediaPart), { type: 'text', text: content ?? '' }] : (content ?? '')
 }
 
-/** By the first bytes of a file, written in hex. */
+/** Media types by file signature, in hex. */
 const MEDIA_TYPES: readonly (readonly [RegExp, string])[] = [
   [/^89504e47/, 'image/png'],
   [/^ffd8ff/, 'image/jpeg'],
@@ -79,7 +79,7 @@ const MEDIA_TYPES: readonly (readonly [RegExp, string])[] = [
   [/^52494646.{8}57415645/, 'audio/wav'],
 ]
 
-/** ollama takes recordings in `images` too. */
+/** ollama also accepts audio in `images`. */
 function mediaPart(base64: string): object {
   const data = base64.replace(/[\r\n]/g, '')
   const beginning = Buffer.from(data.slice(0, 16), 'base64').toString('hex')

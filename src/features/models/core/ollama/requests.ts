@@ -95,7 +95,7 @@ export function translate(path: string, json: unknown, target: Target): Translat
     ? { input: read(z.object({ prompt: text }), json).prompt, dimensions: undefined }
     : read(embedSchema, json)
   const texts = input ? [input].flat() : []
-  // The older route of ollama does not normalize its vectors.
+  // ollama's older route, `/api/embeddings`, does not normalize its vectors.
   const body = { model: target.name, input: texts, ...(isLegacy && { embd_normalize: -1 }) }
   return {
     call: texts.length === 0 ? undefined : { path: '/v1/embeddings', body },
@@ -115,7 +115,7 @@ function read<Request>(schema: z.ZodType<Request>, json: unknown): Request {
   })
 }
 
-/** @param fields by what the error calls them. A value that is true refuses the request. */
+/** Rejects the request if any value is truthy. @param fields unsupported fields, keyed by their name in the error message. */
 function refuse({ model }: Target, fields: Readonly<Record<string, unknown>>): void {
   const what = Object.keys(fields).find((name) => fields[name])
   if (what !== undefined) throw new CodedError('models.needs_ollama', { model, what })
@@ -140,7 +140,7 @@ function chat(
     chat_template_kwargs: think == null ? undefined : { enable_thinking: think !== false, reasoning_effort },
     // Without this number, llama-cpp-python gives no probabilities, and llama-server gives twenty for each token.
     ...(logprobs && { logprobs, top_logprobs: top_logprobs || 1 }),
-    // llama-server continues a last message of the assistant by itself, as ollama does.
+    // vLLM needs these flags to continue a final assistant message. llama-server and ollama do so by default.
     ...(prefill &&
       /^vllm$/i.test(target.kind) && { continue_final_message: true, add_generation_prompt: false }),
   }
@@ -195,7 +195,7 @@ function generate(request: z.output<typeof generateSchema>, target: Target): Tra
   const isStream = request.stream !== false
   const options = sampling(request, target)
   return {
-    // llama-server ignores `suffix` at /v1/completions. Other servers end there after 16 tokens unless the limit is null.
+    // llama-server ignores `suffix` at /v1/completions. On that route, other servers stop after 16 tokens unless `max_tokens` is null.
     call: raw
       ? { path: '/v1/completions', body: { ...options, prompt, max_tokens: options.max_tokens ?? null } }
       : { path: '/infill', body: { ...options, input_prefix: prompt ?? '', input_suffix: suffix } },
@@ -232,7 +232,7 @@ function sampling(request: Common, target: Target): { readonly max_tokens: numbe
     stream,
     stream_options: stream ? { include_usage: true } : undefined,
     ...same,
-    // This is the name in vLLM.
+    // vLLM's name for `repeat_penalty`.
     repetition_penalty: same.repeat_penalty,
     n_keep: num_keep,
     // For ollama, -1 means a random seed.

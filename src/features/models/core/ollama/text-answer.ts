@@ -58,7 +58,7 @@ interface Piece {
 
 const nothing = (): Piece => ({ content: '', thinking: '', logprobs: [] })
 
-/** Some clients require a `context`. A client that sends this one back is refused, instead of losing its conversation. */
+/** A placeholder, because some clients require a `context`. A request that sends it back is rejected rather than losing the conversation. */
 const NO_CONTEXT = [0]
 
 export class TextAnswer implements AnswerTranslator {
@@ -80,7 +80,7 @@ export class TextAnswer implements AnswerTranslator {
     const [first] = part.choices ?? []
     const said = first?.delta ?? first?.message
     const written = said?.content ?? first?.text ?? part.content ?? ''
-    // llama-server repeats the prefill in an answer that is no stream, and ollama does not.
+    // llama-server repeats the prefill in a non-streaming response, but ollama does not.
     const isEcho = first?.message != null && written.startsWith(this.init.prefill)
     const content = isEcho ? written.slice(this.init.prefill.length) : written
     const thinking = said?.reasoning_content || said?.reasoning || ''
@@ -103,7 +103,7 @@ export class TextAnswer implements AnswerTranslator {
     const isCut = finishReason === 'length' || finishReason === 'limit'
     const calls = this.calls.complete(isCut)
     if (calls.length > 0) this.unsent.tool_calls = calls
-    // Clients take the calls of a stream from a line before the last, as ollama sends them.
+    // Clients expect streamed tool calls before the final line, which is where ollama sends them.
     const callsLine = init.isStream && calls.length > 0 ? this.flush(now, { done: false }) : ''
     const context = init.field === 'response' ? NO_CONTEXT : undefined
     const last = { done: true, done_reason: isCut ? 'length' : 'stop', context, ...this.metrics(now) }
@@ -118,8 +118,8 @@ export class TextAnswer implements AnswerTranslator {
   }
 
   /**
-   * Clients crash when a metric is missing. Only llama-server tells its times; for other servers, the first token of a
-   * stream divides the total. llama-cpp-python counts no tokens in a stream, and sends about one in each event.
+   * Clients crash when a metric is missing. Only llama-server reports timings; for other servers, the total time is split at the first
+   * streamed token. llama-cpp-python reports no token count in a stream, but sends about one token per event.
    */
   private metrics({ elapsedMs }: Moment): object {
     const promptMs = this.timings?.prompt_ms ?? this.firstTokenMs ?? 0
@@ -156,16 +156,16 @@ function line(model: string, field: Field, piece: Piece, { createdAt }: Moment, 
 export const emptyAnswer = (model: string, field: Field, reason: 'load' | 'unload', now: Moment): string =>
   line(model, field, nothing(), now, { done: true, done_reason: reason })
 
-/** Counts for each call, so that empty ones are limited too. */
+/** Overhead charged for each tool call, so that empty calls also count toward the size limit. */
 const CALL_CHARS = 256
 
-/** A stream has the arguments of a call in pieces of text. ollama's clients expect each call whole, with an object. */
+/** Reassembles streamed tool calls, because ollama's clients expect each call complete, with its arguments as an object. */
 class ToolCalls {
   private readonly calls = new Map<number, { id: string; name: string; text: string }>()
   private chars = 0
 
   add({ index, id, function: piece }: z.output<typeof callPiece>): void {
-    // The calls of a whole document have no index.
+    // Tool calls in a non-streaming response have no index.
     const at = index ?? this.calls.size - (id || piece?.name ? 0 : 1)
     const call = this.calls.get(at) ?? { id: '', name: '', text: '' }
     const before = this.calls.has(at) ? call.id.length + call.name.length + call.text.length : -CALL_CHARS

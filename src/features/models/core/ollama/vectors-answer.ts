@@ -18,7 +18,7 @@ interface VectorsInit {
   readonly dimensions: number | null | undefined
 }
 
-/** A float32 has no more digits than these. */
+/** Enough digits for a float32. */
 const DIGITS = 9
 
 export class VectorsAnswer implements AnswerTranslator {
@@ -31,7 +31,7 @@ export class VectorsAnswer implements AnswerTranslator {
   }
 
   item(json: unknown): string {
-    // The details of `usage` are as deep in the document as the vectors.
+    // Objects inside `usage` have the same nesting depth as the vectors, so they arrive here too.
     if (!('embedding' in Object(json))) return ''
     const { index = this.sent, embedding } = partOf(itemSchema, json)
     if (index !== this.sent || index >= this.init.count) throw new BadAnswer('its vectors are out of order')

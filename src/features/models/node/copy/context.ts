@@ -4,7 +4,7 @@ import type { FileTransfers } from '../../../files/index.ts'
 import type { ModelsConfig } from '../../settings.ts'
 import type { ModelsContext } from '../context.ts'
 
-/** The parts of the node that copies of models use. They work without the proxy, and on a target that shares nothing. */
+/** The parts of the node needed to copy models. Copying works without the proxy, and to a target that shares no models. */
 export interface CopyContext extends ModelsContext, Pick<RuleContext, 'remote'> {
   readonly files: () => FileTransfers
   readonly readConfig: () => ModelsConfig

@@ -1,4 +1,4 @@
-/** `populi models copy` at the node where it was typed, which may be the source, the target or neither. */
+/** Coordinates `populi models copy` on the node where the user ran it, which may be the source, the target or neither. */
 
 import { randomUUID } from 'node:crypto'
 import { CodedError, LIMITS, type NodeId, type PeerId, toCodedError } from '../../../../base/index.ts'
@@ -196,7 +196,7 @@ export class CopyCommand {
     return undefined
   }
 
-  /** @returns `undefined` when the target cannot be reached, and may be back soon. @param heardAt its last answer. */
+  /** @returns `undefined` if the target is unreachable but may be back soon. @param heardAt when the target last answered. */
   private async poll(
     target: PeerId,
     request: ReceiveRequest,

@@ -14,7 +14,7 @@ interface Ends {
   readonly target: string
 }
 
-/** Why a model that no ollama of this machine has cannot be copied. `undefined` when no other server has it either. */
+/** Explains why a model on a server other than ollama cannot be copied. Returns `undefined` if no local server has the model. */
 export async function refusalOfOthers(
   config: ModelsConfig,
   model: string,
@@ -52,7 +52,7 @@ async function fileOf(
     const found = typeof inventory === 'object' ? inventory.models.find(isWanted) : undefined
     if (found === undefined) continue
     if (found.path === undefined) return { path: undefined }
-    // The file itself may be a link to one without a telling name, as in the cache of Hugging Face.
+    // Resolves only the folder, because the file may be a symlink to a meaningless name, as in the Hugging Face cache.
     const folder = await realpath(await pathHere(address, dirname(found.path))).catch(() => undefined)
     return { path: folder && join(folder, basename(found.path)) }
   }

@@ -1,4 +1,4 @@
-/** One model on its way into the ollama of this machine. The name appears there only when all files have arrived. */
+/** Receives one model into this machine's ollama. The model is listed there only when all its files have arrived. */
 
 import { randomUUID } from 'node:crypto'
 import { statfs } from 'node:fs/promises'
@@ -43,7 +43,7 @@ export class IncomingModel {
   private readonly context: CopyContext
   private readonly source: PeerId
   private readonly ending = new AbortController()
-  /** Ends the running transfer, which would wait a minute to notice a dead link by itself. */
+  /** Aborts the running transfer, which would otherwise take a minute to detect a dead link. */
   private attempt = new AbortController()
   private hasBegun: boolean
   /** Failed attempts since the last progress. */
@@ -138,7 +138,7 @@ export class IncomingModel {
     } catch (thrown) {
       const { code } = toCodedError(thrown)
       if (code === 'models.no_space' && arrived.length > 0) await ollama.discard(arrived)
-      // The source could read all files when it made its offer.
+      // All files were readable when the source made its offer, so the model has changed since.
       throw code === 'files.unreadable' ? new CodedError('models.changed', this.names) : thrown
     }
   }
@@ -169,7 +169,7 @@ export class IncomingModel {
     return parts.length === 0
   }
 
-  /** If this node may not enter the store, only ollama notices a full disk. */
+  /** Skips the check if this node cannot access ollama's store. Then only ollama detects a full disk. */
   private async requireSpace(ollama: Ollama, bytes: number): Promise<void> {
     const folder = bytes === 0 ? undefined : await ollama.blobsFolder()
     const disk = folder && (await statfs(await pathHere(ollama.address, folder)).catch(() => undefined))
@@ -182,7 +182,7 @@ export class IncomingModel {
     const { rpc, files } = this.context
     const { client, sourceAt } = files()
     const [id, { digest, size, path }] = [randomUUID(), blob]
-    // This frees a transfer that waits for an ollama that hangs.
+    // Ending the relay unblocks a transfer that is stuck on a hung ollama.
     const end = (): Promise<void> => client.endRelay(id).catch(() => undefined)
     this.ending.signal.addEventListener('abort', end)
     try {
@@ -198,7 +198,7 @@ export class IncomingModel {
       })
       const [, got] = /^digest mismatch.* got "(sha256:\w+)"/.exec(errorOf(answer)) ?? []
       if (got !== undefined) {
-        // ollama has kept the file under the checksum that it really has.
+        // ollama has stored the damaged file under its actual checksum.
         await ollama.discard([{ ...blob, digest: got }])
         throw new CodedError('models.damaged', { ...this.names, node: this.names.source, path })
       }
@@ -214,7 +214,7 @@ export class IncomingModel {
   private async create(ollama: Ollama, recipe: Recipe, bytes: number): Promise<Copied['differs']> {
     const { model } = this.request
     this.movedAt = undefined
-    // Somebody may have used the name during the hours of the transfer.
+    // Check again, because the name may have been taken during a transfer that can last hours.
     if (await this.isThere(ollama, recipe)) return []
     const create = async (isPlain: boolean): Promise<Copied['differs']> => {
       this.requireAccepted(await ollama.create(model, recipe, isPlain), bytes)
@@ -235,13 +235,13 @@ export class IncomingModel {
       } catch (thrown) {
         const error = toCodedError(thrown)
         const isLost = this.attempt.signal.aborted || files().isLostLink(error)
-        // ollama touches a blob when it makes another model of it. Its checksum will tell whether the content is the same.
+        // ollama updates a blob's timestamp when it creates another model from it. The checksum will show whether the content changed.
         const isPassing = error.code === 'models.not_offered' || error.code === 'files.changed'
-        // A copy that cannot even begin needs its user.
+        // A connection failure before the copy has begun is reported to the user instead of retried.
         if (!isPassing && !(isLost && this.hasBegun)) throw error
       }
       this.ending.signal.throwIfAborted()
-      // The source may have ended the transfer on purpose, and the next request tells why.
+      // The first retry is immediate: if the source ended the transfer on purpose, the next request returns the reason.
       this.failures += 1
       if (this.failures === 1) continue
       this.state = { ...this.state, isWaiting: true }

@@ -1,6 +1,6 @@
 /**
- * The requests of a copy. The node at which it was typed tells the source to offer the model to the target, and polls the
- * target. The target reads the model from the source, and its bytes pass between their files processes.
+ * The requests for copying a model. The node where the user ran the command asks the source to offer the model to the target, and polls
+ * the target. The target reads the model from the source, and the bytes pass between their files processes.
  */
 
 import { z } from 'zod'
@@ -12,7 +12,7 @@ import { blobProgressSchema, copiedSchema } from '../../spec.ts'
 
 const id = z.string().min(1).max(LIMITS.idBytesMax)
 const typedName = z.string().max(LIMITS.modelNameCharsMax)
-/** A name that ollama accepts. It needs no quotes in a command, and none of its parts leads out of a folder. */
+/** A name that ollama accepts. It needs no shell quoting, and allows no path traversal. */
 export const ollamaName = typedName.regex(/^\w[\w.:-]*(\/\w[\w.:-]*){0,2}$/)
 const digest = z.string().regex(/^sha256:[0-9a-f]{64}$/)
 const text = z.string().max(LIMITS.modelTextsBytesMax)
@@ -41,13 +41,13 @@ export const recipeSchema = z.object({
         digest,
         size: z.int().positive(),
         isAdapter: z.boolean(),
-        /** On the source. The target only names it in errors. */
+        /** The path on the source. The target uses it only in error messages. */
         path: z.string().max(LIMITS.copyPathCharsMax),
       }),
     )
     .min(1)
     .max(LIMITS.modelBlobsMax),
-  /** Fields of `/api/create`. Those that would make ollama download or forward something are not among them. */
+  /** Fields of `/api/create`, except those that would make ollama download or forward something. */
   fields: z.object({
     template: text.optional(),
     system: text.optional(),
@@ -72,7 +72,7 @@ export const OFFER_MODEL = peerRequest('models.offer', {
 
 const offered = z.object({ model: ollamaName })
 
-/** The target may have any role, because these three need an offer. */
+/** This request and the next two are open to all roles, because they require an offer. */
 export const READ_RECIPE = peerRequest('models.recipe', {
   roles: ALL,
   input: offered,
@@ -91,7 +91,7 @@ export const HOLD_OFFER = peerRequest('models.hold', {
 })
 
 const receiveRequest = offered.extend({
-  /** Names the command. Several can follow one copy. */
+  /** Identifies the `populi models copy` command. Several commands can follow the same copy. */
   id,
   from: id,
   replaces: z.boolean(),
@@ -112,7 +112,7 @@ const receiveAnswer = z.object({
 })
 export type ReceiveAnswer = z.output<typeof receiveAnswer>
 
-/** A repeated request asks for the progress. */
+/** Starts a copy on the target. Repeating the request polls its progress. */
 export const RECEIVE_MODEL = peerRequest('models.receive', {
   roles: ADMIN,
   input: receiveRequest,

@@ -1,4 +1,4 @@
-/** Reads a model from ollama's store. No route of ollama gives out weights, or tells a default from a value that was set. */
+/** Reads a model directly from ollama's store, because its API neither serves weights nor distinguishes defaults from explicit values. */
 
 import { access, constants, readdir, readFile, stat } from 'node:fs/promises'
 import { userInfo } from 'node:os'
@@ -66,7 +66,7 @@ export async function readRecipe(ollama: Ollama, model: string, node: string): P
   }
 }
 
-/** Where this node finds a path that the server at `address` names. It may run in another folder, or in a container. */
+/** Translates a path from the server at `address` for this node. The server may run in another folder or in a container. */
 export async function pathHere(address: string, path: string): Promise<string> {
   const pid = await pidWith((await listeningPorts())?.get(Number(hostAndPort(address).port)))
   if (pid === undefined) return path
@@ -114,7 +114,7 @@ class Store {
     return new CodedError('models.store_unreadable', { node: this.node, path, reason })
   }
 
-  /** Folders behind a closed one cannot be examined, so the command opens them all. It needs no new login, unlike a group. */
+  /** Folders below an inaccessible one cannot be checked, so the suggested command grants access to all. Unlike joining a group, an ACL needs no new login. */
   private async fail(path: string, cause: unknown): Promise<never> {
     if (Object(cause).code !== 'EACCES') throw this.unreadable(path, describeFileError(cause))
     const closed: string[] = []

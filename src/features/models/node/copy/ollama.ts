@@ -11,7 +11,7 @@ import type { ModelBlob, Recipe, Traits } from './messages.ts'
 
 const http = process.getBuiltinModule('node:http')
 
-/** A program at a usual port that takes longer is no ollama. */
+/** A program on a default port that takes longer to answer is assumed not to be ollama. */
 const PROBE_TIMEOUT_MS = 3000
 const NO_BLOB = '0'.repeat(64)
 /** The template that ollama uses for a model without one. */
@@ -43,7 +43,7 @@ export const addressesOf = ({ servers }: ModelsConfig): readonly string[] => ser
 
 export class Ollama {
   readonly address: string
-  /** The models at the time when it was found. */
+  /** The model names at the time of `find`. */
   names: readonly string[] = []
   private readonly signal: AbortSignal | undefined
 
@@ -52,7 +52,7 @@ export class Ollama {
     this.signal = signal
   }
 
-  /** All that run, in the order of the settings. The probe disturbs no other kind of server. */
+  /** Finds all running ollama servers, in the order of the settings. The probe is harmless to other kinds of server. */
   static async find(config: ModelsConfig, signal?: AbortSignal): Promise<readonly Ollama[]> {
     const probe = async (address: string): Promise<readonly Ollama[]> => {
       const ollama = new Ollama(address, signal)
@@ -94,7 +94,7 @@ export class Ollama {
     }
   }
 
-  /** As in the offers of other nodes. */
+  /** The fingerprint of the weights, in the same form as in other nodes' offers. */
   weightsOf(model: string): Promise<string | undefined> {
     const server = new ModelServer(this.address)
     return ollamaWeights(server, model).finally(() => server.close())
@@ -108,7 +108,7 @@ export class Ollama {
     return (await this.send('HEAD', `/api/blobs/${digest}`)).status === 200
   }
 
-  /** No route tells where the blobs are, but the error about a missing one does, also while there is no model. */
+  /** No route returns the blobs folder, but the error for a missing blob contains it, even if there are no models. */
   async blobsFolder(): Promise<string | undefined> {
     const files = { 'none.gguf': `sha256:${NO_BLOB}` }
     const answer = await this.send('POST', '/api/create', { model: 'populi-probe', files, stream: false })
@@ -138,7 +138,7 @@ export class Ollama {
     return this.send('POST', '/api/create', body, Number.POSITIVE_INFINITY)
   }
 
-  /** No route deletes a blob, but the deletion of a model also deletes those that no other model uses. */
+  /** No route deletes a blob, so this creates a temporary model from the blobs. Deleting it removes those that no other model uses. */
   async discard(blobs: readonly ModelBlob[]): Promise<void> {
     const model = `populi-discarded-${randomBytes(4).toString('hex')}`
     await this.create(model, { blobs: blobs.map((blob) => ({ ...blob, isAdapter: false })), fields: {} })
@@ -185,7 +185,7 @@ function jsonOf<Value>(schema: z.ZodType<Value>, { text }: Answer): Value | unde
   }
 }
 
-/** The reason of a failure, for people. */
+/** A human-readable reason for a failed request. */
 export function errorOf(answer: Answer): string {
   if (answer.status === 0) return `the connection to it broke (${answer.text})`
   const error = jsonOf(z.object({ error: z.string() }), answer)?.error

@@ -1,4 +1,4 @@
-/** `ollama pull MODEL@NODE` at the model proxy: a copy to that node, reported in the lines from which ollama draws its bars. */
+/** Handles `ollama pull MODEL@NODE` at the model proxy: copies the model to that node, and reports progress in ollama's format. */
 
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
@@ -45,7 +45,7 @@ export function pullToNode(context: CopyContext, copy: Client<typeof MODELS_CALL
   }
 }
 
-/** The token and `models.origins` give the right to ask models, and not to fill the disks of other machines. */
+/** The token and `models.origins` grant the right to query models, but not to fill the disks of other machines. */
 async function isLocalProgram(
   { mayBeGuest }: CopyContext,
   { headers, socket }: IncomingMessage,

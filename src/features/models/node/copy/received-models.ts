@@ -1,6 +1,6 @@
 /**
- * The target's side of copies. A model is received once, however many commands follow it. The copy ends with the last of
- * them, but goes on when they only fall silent, because the link to their machine may be the one that is cut.
+ * The target's side of model copies. A model is received once, however many commands follow its progress. The copy is cancelled when the
+ * last command ends, but continues if they merely stop polling, because only their own link may be down.
  */
 
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId } from '../../../../base/index.ts'
@@ -12,7 +12,7 @@ import { END_RECEIVE, RECEIVE_MODEL, type ReceiveRequest } from './messages.ts'
 
 /** An answer waits this long for the end of the copy. */
 const LONG_POLL_MS = 250
-/** A command that has not polled for this long keeps no other one from ending or replacing the copy. */
+/** A command that has not polled for this long no longer prevents others from cancelling or replacing the copy. */
 const FOLLOWING_MS = 3000
 
 interface Follower {
@@ -111,7 +111,7 @@ export class ReceivedModels {
     const now = this.context.scheduler.now()
     for (const [key, { copy, peer, askedAt }] of this.followers) {
       const refusal = this.refusal(peer, copy.request, true)
-      // The follower stays, so that it hears why the copy has ended.
+      // The follower is kept, so that its next poll returns why the copy ended.
       if (refusal !== undefined) copy.stop(refusal)
       if (copy.isOver && now - askedAt > LIMITS.copySilenceMsMax) this.followers.delete(key)
     }

@@ -107,12 +107,12 @@ export class SentModels {
     const { scheduler, transport } = this.context
     const offer = this.offers.get(key)
     if (offer === undefined || scheduler.now() > offer.expiresAt) this.withdraw(key)
-    // The offer stays, so that the target hears why its transfer has ended.
+    // The offer is kept, so that the target's next request returns why its transfer ended.
     else if (this.refusal(offer, true) !== undefined) this.stopServing(offer)
     else transport.want(offer.to, WANTED_MS)
   }
 
-  /** The user of this machine can send a model without sharing any. */
+  /** The local user may send a model even if model sharing is off. */
   private refusal({ by, to }: Pick<Offer, 'by' | 'to'>, isOpen: boolean): CodedError | undefined {
     const { context } = this
     const { self: owner } = context.transport
@@ -135,7 +135,7 @@ export class SentModels {
   }
 
   private stopServing({ served }: Offer): void {
-    // When the files process has ended, nothing is served any more.
+    // Errors are ignored, because a files process that has exited serves nothing anyway.
     for (const id of served)
       this.context
         .files()

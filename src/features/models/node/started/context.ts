@@ -15,7 +15,7 @@ export interface StartContext {
   /** The folder in which the servers of this machine start. */
   readonly folder: () => string
   readonly memory: () => { readonly totalMib: number; readonly freeMib: number }
-  /** How often the connection to a node has ended, and with it every forwarded connection. */
+  /** How many times a peer has disconnected. Each disconnect also ends all forwarded connections to it. */
   readonly disconnectsOf: (peer: PeerId) => number
   /** A guest of this machine other than `asker`. Its tasks could leave their sandbox through the port of a helper. */
   readonly guestBeside: (asker: PeerId) => PeerId | undefined

@@ -18,7 +18,7 @@ export interface HelperPlace {
   readonly node: Pick<Candidate, 'peer' | 'nodeId'>
   readonly port: number
   readonly request: RunRequest
-  /** Records that the helper has not worked on this machine. @returns whether another one is still untried. */
+  /** Records that the helper failed on this machine. @returns whether enough untried machines remain. */
   avoid(): boolean
 }
 
@@ -32,7 +32,7 @@ interface Verdict {
 const SERVING_RANK = 1_000_000
 
 /**
- * @param failed the machines on which the helper has not worked. They come last.
+ * @param failed the machines on which the helper has failed, which are tried last.
  * @throws CodedError `models.refused` if waiting can help, and otherwise `models.no_helpers`.
  */
 export async function placeHelpers(
@@ -107,7 +107,7 @@ async function judge(
   const { reasons = [], conditions = [], score } = nodes.find((one) => one.node === node.nodeId) ?? {}
   if (lacks.length === 0 && score !== undefined)
     return { node, rank: score.load + score.link + score.fit + score.owner }
-  // The model leaves for the waiting task, whatever keeps the other GPUs of that machine.
+  // The loaded model will be evicted for the waiting task, so it does not matter what blocks the machine's other GPUs.
   const isServing = reasons.includes('gpu_serving') && reasons.every((reason) => reason.startsWith('gpu_'))
   if (lacks.length === 0 && isServing) return { node, rank: SERVING_RANK }
   const onCpu = reasons.includes('gpu_missing') ? ['`helpers.gpus = 0` would use its CPU'] : []
@@ -116,7 +116,7 @@ async function judge(
   return { node, rank: 0, against: { text, canPass: mayPass } }
 }
 
-/** The conditions for helpers beyond those for any task. */
+/** The unmet requirements that apply to helpers but not to ordinary tasks. */
 function lacksOf({ versionAt }: ModelsContext, { on }: HelperProgram, node: Candidate): readonly string[] {
   const { nodeId, onlyByName, surface } = node
   const why =
@@ -136,7 +136,7 @@ function requestFor(model: string, helpers: HelperProgram, { nodeId }: Candidate
   const demand: Demand = { resources: { gpus, ...(gpus > 0 && ofGpus) } }
   return {
     name: `helper ${model}`.slice(0, LIMITS.taskNameCharsMax),
-    // The path of that machine's home folder is not known here, but its commands start in it.
+    // The remote home folder's path is unknown here, but commands start in it, so `~` becomes `.`.
     argv: commandWith(withHome(command, '.'), port),
     on: nodeId,
     demand,

@@ -1,4 +1,4 @@
-/** A helper as the node of its server sees it: a task on another machine, and a forward to its port. */
+/** A helper, seen from the node that runs its model server: a task on another machine, and a forward to its port. */
 
 import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../../base/index.ts'
 import { sleep } from '../../../../node/index.ts'
@@ -12,28 +12,28 @@ const POLL_EVERY_MS = 500
 
 export interface Helper {
   readonly place: HelperPlace
-  /** The port on this machine that leads to it. */
+  /** The local port that is forwarded to the helper. */
   readonly localPort: number
 }
 
-/** For `$RPC`. */
+/** The helpers' addresses, which replace `$RPC` in the server's command. */
 export const addressesOf = (helpers: readonly Helper[]): string | undefined =>
   helpers.map(({ localPort }) => `127.0.0.1:${localPort}`).join() || undefined
 
-/** Without this, `--split-mode tensor` makes a helper listen on all interfaces for the others, which cannot find it. */
+/** Without this, `--split-mode tensor` makes each helper listen on all interfaces for other helpers, which cannot find it anyway. */
 export const SERVER_ENV = { GGML_RPC_NO_COMM: '1' }
 
-/** llama-server goes on without a helper that has another version of the protocol, and then runs on the CPU. */
+/** Finds a helper without a connection. llama-server skips a helper with a different protocol version, and then runs on the CPU. */
 export async function firstUnused(helpers: readonly Helper[]): Promise<Helper | undefined> {
   const isUsed = async ({ localPort }: Helper): Promise<boolean> =>
     (await clientPortsOf(localPort)).length > 0
-  // The kernel's table can skip a row while other sockets come and go.
+  // Checks twice, because reading the kernel's socket table can miss a row while other sockets open and close.
   for (const helper of helpers) if (!(await isUsed(helper)) && !(await isUsed(helper))) return helper
   return undefined
 }
 
 /**
- * The helper ends with the run. Nobody waits for that, because its machine may be gone.
+ * Starts a helper that stops when the run ends. Its exit is not awaited, because its machine may be gone.
  * @throws CodedError the cause of the end of the run
  */
 export async function startHelper(run: Run, place: HelperPlace): Promise<Helper> {
@@ -46,7 +46,7 @@ export async function startHelper(run: Run, place: HelperPlace): Promise<Helper>
     const answer = await rpc
       .request(node.peer, POLL_HELPER, { taskId, port }, LIMITS.modelSilenceMsMax)
       .catch(() => undefined)
-    // llama.cpp cannot connect again, so even a short break is the end.
+    // llama.cpp cannot reconnect, so even a brief disconnect ends the run.
     if (answer === undefined || starts.disconnectsOf(node.peer) !== disconnects) lose('is out of reach')
     else if (answer.listens === 'beyond_loopback') run.end(new CodedError('models.helper_exposed', about))
     else if (answer.mustLeave && run.stage === 'ready') void run.leave()

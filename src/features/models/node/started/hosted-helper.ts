@@ -48,10 +48,10 @@ export class HostedHelper extends OwnServer {
   }
 
   async renew(): Promise<void> {
-    // It has no list of models.
+    // A helper has no list of models.
   }
 
-  /** The other node stops the server and all of its helpers after its open requests. */
+  /** Signals the server's node, which finishes its open requests and then stops the server and all its helpers. */
   unload(): Promise<void> {
     this.mustLeave = true
     return this.ended.promise
@@ -65,7 +65,7 @@ export class HostedHelper extends OwnServer {
     throw this.refusal('a helper answers no requests')
   }
 
-  /** The lease of the task would keep the GPU for minutes after the other machine is lost. */
+  /** Stops the helper when polls stop. Otherwise its lease would hold the GPU for minutes after the server's machine is lost. */
   private check(): void {
     if (!this.hasModel) {
       this.stopChecks()

@@ -1,4 +1,4 @@
-/** Servers without a GPU of the mesh take turns in the memory of the machine, in the order of their starts. */
+/** Shares system memory among servers that use no mesh-managed GPU. They are admitted in the order in which they start. */
 
 import { once } from 'node:events'
 import { sleep } from '../../../../node/index.ts'
@@ -10,7 +10,7 @@ import type { Run } from './run.ts'
 const SHARE_OF_MACHINE = 0.75
 
 const TURN_CHECK_MS = 50
-/** A program that sends its next request within this time counts as still at work. */
+/** A server still counts as busy for this long after a request, because its client may send the next one. */
 const PAUSE_MS = 250
 
 interface Holder {
@@ -29,7 +29,7 @@ export class MemoryTurns {
     this.memory = memory
   }
 
-  /** Resolves when the server fits, or its run is ending. The memory is its own until the run has ended. */
+  /** Resolves when there is enough memory for the server, or its run is ending. The memory stays reserved until the run has ended. */
   async take(holder: Holder): Promise<void> {
     const { run } = holder
     const ending = run.signal.aborted ? Promise.resolve() : once(run.signal, 'abort')

@@ -13,7 +13,7 @@ export const HELPER_PORT = peerRequest('models.helper_port', {
   output: z.object({ port }),
 })
 
-/** Declares a running task of the asking node a helper. The task is ended when these requests cease. */
+/** Marks a running task of the caller as a helper. The task is stopped when these polls stop. */
 export const POLL_HELPER = peerRequest('models.helper', {
   roles: GIVES,
   input: z.object({ taskId: z.string().regex(/^\d{1,20}$/), port }),

@@ -13,7 +13,7 @@ const pathHere = (typed: string): string => resolve(homedir(), typed.replace(/^~
 
 const statOf = (path: string) => stat(path).catch(() => undefined)
 
-/** An empty folder counts as none, and a rename replaces it. */
+/** An empty folder counts as missing, and the final rename replaces it. */
 const isMissing = (path: string): Promise<boolean> =>
   readdir(path).then(
     (names) => names.length === 0,
@@ -23,7 +23,7 @@ const isMissing = (path: string): Promise<boolean> =>
 /** The fetches that are under way, by path, because several servers can name one file. */
 const fetching = new Map<string, Promise<unknown>>()
 
-/** Copies a file or folder to the same path on this machine, unless something is there. @throws CodedError `models.not_fetched` */
+/** Copies a remote file or folder to the same path on this machine, unless it already exists. @throws CodedError `models.not_fetched` */
 export async function fetchOnce(run: Run, file: RemoteFile): Promise<void> {
   const path = pathHere(file.path)
   if (!(await isMissing(path))) return
@@ -39,7 +39,7 @@ export async function fetchOnce(run: Run, file: RemoteFile): Promise<void> {
   await own
 }
 
-/** A folder gets its name only when it is complete. The next attempt continues in the same place. */
+/** Downloads into a staging folder and renames when complete. A retry resumes in the same staging folder. */
 async function fetchTo(run: Run, file: RemoteFile, path: string): Promise<void> {
   const { starts, self, awakeDuring } = run.context
   const staging = join(dirname(path), `.${basename(path)}.fetching`)
@@ -71,11 +71,11 @@ const WEIGHTS = /\.(gguf|bin|safetensors|onnx|llamafile)$/i
 /** llama.cpp is given the first part of a split model. */
 const PARTS = /-00001-of-(\d{5})\.gguf$/
 
-/** Other programs may mean a path in a container, and with these options llama-server downloads the file. */
+/** Only these programs are checked, because others may mean a path in a container. With a `DOWNLOADS` option, llama-server fetches the file itself. */
 const READS_LOCAL_FILE = /(^|\/)(llama|whisper)-server$/
 const DOWNLOADS = /^(-mu|-dr|-hfr?|--model-url|--docker-repo|--hf-repo)$/
 
-/** The file of the model if it is certain that the server would fail without it. */
+/** Returns the path of the model file if it is missing and the server would certainly fail without it. */
 export async function missingWeights(
   command: readonly string[],
   folder: string,

@@ -8,22 +8,22 @@ import type { ModelsContext } from '../context.ts'
 import type { HelperPlace } from './helper-choice.ts'
 
 const READY_CHECK_MS = 100
-/** Enough for an idle model to leave. After it, the request may go elsewhere, or asks again. */
+/** Long enough for an idle model to be evicted. After this time, the request goes to another server or is retried. */
 const QUEUED_MS = 10_000
 
 export class Run {
-  /** In `preparing` nothing has happened that other nodes need to know. In `waiting`, other servers have the memory. */
+  /** `preparing`: nothing has changed that other nodes need to know. `waiting`: other servers hold the memory that this one needs. */
   stage: 'preparing' | 'fetching' | 'waiting' | 'starting' | 'ready' = 'preparing'
-  /** More about the stage, for people. */
+  /** Human-readable details of the stage. */
   detail: string | undefined
-  /** The end of its last request. */
+  /** When the last request ended. */
   usedAt = 0
-  /** A loaded server may go on for as long as its start has taken, so that at most half of the time goes into loading. */
+  /** A busy server may keep its memory for as long as it took to start, so that at most half of the time is spent loading. */
   turnEndsAt = Number.POSITIVE_INFINITY
   task: RunTask | undefined
-  /** It takes no more requests, and ends after the open ones. */
+  /** The server accepts no new requests, and stops when the open ones finish. */
   isLeaving = false
-  /** Why it has ended. */
+  /** Why the run has ended. */
   cause: CodedError | undefined
   /** The open requests, which may still wait for `ready`. */
   readonly requests = new Set<Cancel>()
@@ -86,7 +86,7 @@ export class Run {
   }
 }
 
-/** The task of the server or of a helper. Its end is the end of the run. */
+/** The task of the server or of a helper. The run ends when any such task ends. */
 export class RunTask {
   id: TaskId | undefined
   /** Resolves when nothing of the task is left. Never rejects. */
@@ -110,7 +110,7 @@ export class RunTask {
       )
   }
 
-  /** Polls `isReady` from the start of the command. @throws CodedError the cause of the end of the run */
+  /** Polls `isReady` once the command is running. @throws CodedError the cause of the end of the run */
   async untilReady(isReady: (id: TaskId) => Promise<boolean>, port: number): Promise<void> {
     const { run, helper } = this
     const { scheduler } = run.context
@@ -137,15 +137,15 @@ export class RunTask {
     this.id = event.taskId
     if (this.state !== 'running')
       this.state = event.state === 'running' || event.state === 'queued' ? event.state : 'placing'
-    // The next request starts the server again, instead of the fallback of its task.
+    // The task's fallback is not used, because the next request restarts the server.
     else if (event.state === 'fallback') run.end(run.refusal('the task of its server has lost its lease'))
     run.onChange()
   }
 
   /**
-   * Ends the run with an error, or with a retry if a helper has failed to start and another machine is untried.
-   * @param what continues a sentence about the command.
-   * @param blamed the helper whose machine is the cause.
+   * Ends the run with an error, which is retryable if a helper failed to start and another machine is untried.
+   * @param what completes the sentence "its command …".
+   * @param blamed the helper whose machine caused the failure.
    */
   fail(what: string, blamed = this.helper): void {
     const { run, helper, id: taskId = 'ID' } = this

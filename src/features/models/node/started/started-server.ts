@@ -1,6 +1,6 @@
 /**
- * A server of `[models.start]`. The first request starts it as a task of this node, so it has a lease, its own GPUs and
- * a proven end. It is stopped when it was idle for long, or has to leave its GPU or the memory.
+ * A server of `[models.start]`. The first request starts it as a task of this node, so it has a lease, its own GPUs and confirmed
+ * termination. It is stopped after its idle timeout, or when its GPU or memory is needed for other work.
  */
 
 import { homedir } from 'node:os'
@@ -25,7 +25,7 @@ export class StartedServer extends OwnServer {
   private model: StartedModel
   private readonly turns: MemoryTurns
   private run: Run | undefined
-  /** The run that has each open request. */
+  /** Maps each open request to the run that serves it. */
   private readonly runs = new Map<Cancel, Run>()
   private readonly failedHelpers = new Set<string>()
   /** Why the last run has failed, or could not begin. */
@@ -74,11 +74,11 @@ export class StartedServer extends OwnServer {
     ]
   }
 
-  /** A task without GPUs sees none, so the server gets one unless its settings say otherwise. */
+  /** A task sees only the GPUs that it requests, so the server requests one unless its settings say otherwise. */
   override get task(): { readonly id: TaskId | undefined; readonly needs: Resources } {
     const usable = this.context.gpus.inventory.filter(({ problem }) => problem !== 'gpu_no_access')
     const { minVramMib, gpus = minVramMib !== undefined || usable.length > 0 ? 1 : 0 } = this.model
-    // The command is made for this machine, so the other kinds of the mesh do not matter.
+    // The command is specific to this machine, so the GPU kinds of other machines do not matter.
     const hasOnlyAmd = usable.length > 0 && usable.every(({ kind }) => kind === 'amd')
     const { gpuKind = hasOnlyAmd ? 'amd' : undefined } = this.model
     return {
@@ -91,7 +91,7 @@ export class StartedServer extends OwnServer {
     }
   }
 
-  /** The task has its GPUs before the model loads. */
+  /** Always false, because the task's GPUs are assigned before the model loads. */
   override get isLoading(): boolean {
     return false
   }
@@ -119,7 +119,7 @@ export class StartedServer extends OwnServer {
     try {
       await super.ask(...request)
     } catch (thrown) {
-      // The server only breaks its connection when it is stopped or loses a helper.
+      // A server that is stopped or loses a helper just drops the connection, so the run's cause is the better error.
       const { cause } = this.runs.get(cancel) ?? {}
       throw cancel.reason === undefined && cause !== undefined && cause.code !== 'models.not_started'
         ? cause
@@ -135,7 +135,7 @@ export class StartedServer extends OwnServer {
     }
   }
 
-  /** Its processes count as those of its task. */
+  /** The server's processes are attributed to its task instead. */
   owns(): boolean {
     return false
   }
@@ -155,13 +155,13 @@ export class StartedServer extends OwnServer {
     void this.unload()
   }
 
-  /** Its table may only have been renamed, so the open requests are finished. */
+  /** Lets open requests finish, because the server's table in the settings may only have been renamed. */
   override retire(): void {
     this.isClosed = true
     this.finish()
   }
 
-  /** Resolves when the server needs its forwards no more. */
+  /** Resolves when the server no longer needs the forwards to its helpers. */
   async leftHelpers(): Promise<void> {
     if (this.model.helpers !== undefined) await this.run?.ended.promise
   }
@@ -178,7 +178,7 @@ export class StartedServer extends OwnServer {
     return cancel.race(this.run.ready.promise)
   }
 
-  /** The idle time counts only for a server that is ready, because a client may give up during a long download. */
+  /** The idle timer runs only once the server is ready, so that a long download continues after its client gives up. */
   private watchIdle(): void {
     const { scheduler } = this.context
     this.stopIdleTimer?.()
@@ -189,7 +189,7 @@ export class StartedServer extends OwnServer {
   /** Resolves when nothing of the server is left on this machine. Never rejects. */
   private async execute(run: Run): Promise<void> {
     const { scheduler, adminState, transport } = this.context
-    // A drain waits for every task of the machine.
+    // Stop the server on a drain, which would otherwise keep waiting for its task.
     const stopChecks = scheduler.every(ORDERS_CHECK_MS, () => {
       if (blockerOf(adminState(transport.self)) !== undefined) void run.leave()
     })
@@ -206,7 +206,7 @@ export class StartedServer extends OwnServer {
         argv: commandWith(this.command, port, addressesOf(helpers)),
         on: this.context.self,
         demand: { resources: this.task.needs },
-        // llama-server would put the path of its file into the answers, which is no name that a client can ask for.
+        // Without an alias, llama-server names the model in its answers by file path, which clients cannot request.
         env: { LLAMA_ARG_ALIAS: this.id, ...(helpers.length > 0 && SERVER_ENV) },
         cwd: undefined,
         timeoutMs: undefined,
@@ -244,7 +244,7 @@ export class StartedServer extends OwnServer {
     const { fetch = [], helpers, memoryMib } = this.model
     const [command, folder] = [this.command, this.context.starts.folder()]
     for (const file of fetch) await fetchOnce(run, file)
-    // No other server is stopped for one that finds no file or no helpers.
+    // Check the file and the helpers first, so that no other server is stopped for one that cannot start.
     const path = await missingWeights(command, folder)
     if (path !== undefined)
       throw new CodedError('models.no_file', { model: this.id, node: this.context.self, path })

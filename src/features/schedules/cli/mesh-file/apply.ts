@@ -22,7 +22,7 @@ interface Applied {
   readonly schedules: readonly Difference[]
 }
 
-/** Prints the difference for people, before anything changes. The caller prints the result. */
+/** Prints a human-readable diff before anything changes. The caller prints the result. */
 export async function apply(
   cli: Cli,
   wanted: readonly WantedSchedule[],
@@ -53,7 +53,7 @@ export function appliedText({ changes, applied }: Applied): string {
   return `Nothing was changed. To change ${counted}, repeat the command with --yes.\n`
 }
 
-/** One schedule of the file, of the mesh, or of both. `keep`: the file does not have it, and it stays. */
+/** The action for one schedule in the file, the mesh, or both. `keep`: the schedule is not in the file, but is not removed. */
 type Change =
   | { readonly action: 'remove' | 'keep'; readonly name: string }
   | {
@@ -64,7 +64,7 @@ type Change =
       readonly plan: SchedulePlanView
     }
 
-/** Changes nothing. Removals come first, so that a renamed schedule never runs under both names. */
+/** Plans the changes without making them. Removals come first, so that a renamed schedule never runs under both names. */
 async function changesFor(
   client: Client<typeof SCHEDULE_CALLS>,
   schedules: readonly WantedSchedule[],
@@ -96,7 +96,7 @@ async function changeFor(client: Client<typeof SCHEDULE_CALLS>, wanted: WantedSc
 
 const isDue = ({ action }: Change): boolean => action !== 'none' && action !== 'keep'
 
-/** Stops at the first error, which then says how far it came. */
+/** Stops at the first error, and adds the number of completed changes to its message. */
 async function makeChanges(cli: Cli, changes: readonly Change[]): Promise<void> {
   const due = changes.filter(isDue)
   for (const [made, change] of due.entries()) {
@@ -114,7 +114,7 @@ async function makeChanges(cli: Cli, changes: readonly Change[]): Promise<void> 
   }
 }
 
-/** @returns the machine that has not heard of the change. */
+/** @returns the machine that has not received the change, if any. */
 async function make(client: Client<typeof SCHEDULE_CALLS>, change: Change): Promise<string | undefined> {
   const { name } = change
   if (!('wanted' in change)) return (await client.schedules({ does: 'remove', name })).unheardBy

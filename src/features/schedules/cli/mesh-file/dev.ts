@@ -1,4 +1,4 @@
-/** `populi dev`: the schedules of a file in a mesh of one machine, whose data are beside the file. */
+/** `populi dev`: loads the schedules of a file into a single-node mesh whose data directory is beside the file. */
 
 import { lstatSync, mkdirSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
@@ -15,7 +15,7 @@ import type { MeshFile, WantedSchedule } from './read-mesh-file.ts'
 const PRIVATE = 0o700
 const GROUP_AND_OTHER_BITS = 0o077
 
-/** The node talks to no other one, and leaves the usual ports to the machine's real node. */
+/** The dev node connects to no peers, and leaves the default ports to the machine's real node. */
 const OFFLINE: ConfigFlags = { meshEnabled: false, peerPort: 0, facadePort: 0, facadeLegacy: false }
 
 export async function dev(cli: Cli, file: MeshFile): Promise<void> {
@@ -35,7 +35,7 @@ export async function dev(cli: Cli, file: MeshFile): Promise<void> {
   )
 }
 
-/** @returns the paths of the node. A name that `[dev.paths]` lacks gets an empty folder. */
+/** @returns the node's named paths. A name that is missing from `[dev.paths]` gets an empty folder. */
 function prepareFolder(
   { dataDir, io }: Cli,
   { folder, schedules, devPaths }: MeshFile,
@@ -45,7 +45,7 @@ function prepareFolder(
     Array.from(devPaths, ([name, path]) => [name, /^~(\/|$)/.test(path) ? path : resolve(folder, path)]),
   )
   try {
-    // Git makes links and folders that others can read. A populi.toml from a repository could run commands.
+    // Refuses a symlink or non-private folder, as a git checkout would create: a populi.toml from a repository could run commands.
     const [outer, inner] = [around, dataDir].map((path) => lstatSync(path, { throwIfNoEntry: false }))
     if (outer?.isDirectory() === false) throw new CodedError('dev.foreign_folder', { path: around })
     if (
@@ -54,7 +54,7 @@ function prepareFolder(
     )
       throw new CodedError('dev.foreign_folder', { path: dataDir })
     mkdirSync(dataDir, { recursive: true, mode: PRIVATE })
-    // This comes before the first key, and no line of the project's own .gitignore can undo it.
+    // Written before any private key exists. The project's own .gitignore cannot override it.
     replaceFile({ path: join(around, '.gitignore'), mode: 0o644 }, Buffer.from('*\n'))
     for (const name of schedules.flatMap(({ settings }) => settings.demand?.resources?.paths ?? [])) {
       if (paths.has(name)) continue
@@ -74,7 +74,7 @@ async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
   settingsToKeep(dataDir, settings, cli.features)()
   if (await succeeds(cli.clientOf(REACTIONS_CALLS).reactions({ does: 'reload' }), 'node.not_running')) return
   await succeeds(deps.init({ dataDir, nodeId: DEV_PROFILE }), 'store.exists')
-  // Variables for the real node would win over the settings of this one.
+  // Drops environment variables meant for the real node, which would override the dev node's settings.
   const kept = Object.entries(io.env).filter(
     ([name]) => !/^(POPULI|VOX)_/.test(name) || SETTINGS.nvmlLibrary.env.includes(name),
   )
@@ -83,7 +83,7 @@ async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
   await deps.startDetached(['up', '--json', '--data-dir', dataDir], logOf(dataDir), cli.untilEnd, env)
 }
 
-/** The node for development has a store of its own, so that a trial does not use real tokens by mistake. */
+/** The dev node has its own secret store, so that a test run does not use real tokens by mistake. */
 async function secretsHere(
   cli: Cli,
   { name, settings }: WantedSchedule,
@@ -111,7 +111,7 @@ async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedS
     lateMs: 0,
     demand: { resources },
   }
-  // Other errors come again from `apply`, with their line.
+  // Other errors are ignored here, because `apply` reports them with their line number.
   const fits = await succeeds(
     cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'plan', name, settings }),
     'schedule.no_machine',
@@ -123,7 +123,7 @@ async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedS
   return { ...wanted, settings: { ...settings, demand }, paused: true }
 }
 
-/** @throws every error but the expected one. */
+/** Returns false if the call fails with the `expected` code. @throws any other error. */
 async function succeeds(call: Promise<unknown>, expected: CodedError['code']): Promise<boolean> {
   try {
     await call

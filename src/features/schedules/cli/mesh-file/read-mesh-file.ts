@@ -14,7 +14,7 @@ import { Section } from './section.ts'
 export interface WantedSchedule {
   readonly name: string
   readonly settings: GivenSchedule
-  /** If this is `undefined`, a manual pause stays. */
+  /** If `undefined`, a manually paused schedule stays paused. */
   readonly paused: boolean | undefined
   readonly section: Section
 }
@@ -82,7 +82,7 @@ function settingsIn(
   const given = flags.flatMap((option) => {
     const key = option.name()
     const value = key in table && values.value(option, key, table[key])
-    // A switch that is off is the same as an option that is not typed.
+    // A boolean key set to false is the same as an omitted option.
     return value === false ? [] : [[option.attributeName(), value]]
   })
   const options: ScheduleOptions = { ...Object.fromEntries(given), cron, zone }
@@ -93,7 +93,7 @@ function settingsIn(
       'cwd',
     )
   const settings = scheduleOf(cli, options, commandIn(section, path))
-  // `on` is no exception here, because `populi dev` ignores it.
+  // Absolute paths are refused even with `on`, because `populi dev` ignores `on`.
   const found = options.absolutePaths === true ? undefined : firstAbsolutePath(settings)
   if (found === undefined) return settings
   throw section.flaw(
@@ -127,11 +127,11 @@ function devPathsIn(top: Section): MeshFile['devPaths'] {
   )
 }
 
-/** A comment, a quoted text or an escaped character, which are skipped, or a word that begins with `@NAME`. */
+/** Matches a word that begins with `@NAME`. Also matches comments, quoted text and escaped characters, so that they are skipped. */
 const SHELL_PART =
   /(?<=^|\s)#.*|'[^']*'|"(?:[^"\\]|\\[\s\S])*"|\\.|(?<=^|[\s=<>(|;&])@([\w-]+)(?=$|[\s/:<>)|;&])/g
 
-/** The shell gets a path as a variable, so that spaces and quotes in it stay text. As with `~`, quotes keep a name as it is. */
+/** Replaces `@NAME` with a shell variable, so that spaces and quotes in the path stay literal. Like `~`, a quoted name is not expanded. */
 export const shellLine = (line: string, names: readonly string[]): string =>
   line.replace(SHELL_PART, (whole, name: string | undefined) =>
     name !== undefined && names.includes(name) ? `"$${pathVariable(name)}"` : whole,

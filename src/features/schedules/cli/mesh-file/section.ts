@@ -23,9 +23,9 @@ export class Section {
 
   /** @throws CodedError `apply.*`, `input.not_text`, `limit.exceeded` */
   static ofFile(path: string): Section {
-    // A shell would take the carriage returns of Windows as a part of the last word.
+    // A shell would treat the carriage return of a Windows line ending as part of the last word.
     const text = textOf(path).replaceAll('\r\n', '\n')
-    // The line is not repeated, because it may have the value of a variable.
+    // The error does not quote the line, which may contain the value of an environment variable.
     const table = parseToml(text, ({ line, why, expected }) => {
       const flaw = `expected ${expected ?? 'TOML with straight quotes around texts, such as cron = "@daily"'} (${why})`
       return new CodedError('apply.invalid', { where: `${path}:${line}`, flaw })
@@ -59,7 +59,7 @@ export class Section {
     return this.values.accepted(key, () => valueFrom(kind, key, this.table[key]))
   }
 
-  /** A table that is absent is empty. @param header how such a table begins, for the error. */
+  /** A missing table is treated as empty. @param header the expected table header, for the error message. */
   inner(key: string, header: string): Section {
     const table = this.table[key] ?? {}
     if (typeof table !== 'object' || Array.isArray(table) || table instanceof Date)
