@@ -4,7 +4,12 @@
  * Most tasks find no place, which is the expensive case, because every node has to be judged for them.
  */
 import { LIMITS, nodeId, type PeerId, taskId } from '../../src/base/index.ts'
-import { type Candidate, type Device, placeWaiting, type Waiting } from '../../src/placement/index.ts'
+import {
+  type Candidate,
+  type Device,
+  placeWaiting,
+  type TaskAwaitingPlacement,
+} from '../../src/placement/index.ts'
 import type { Bench, Report } from './bench.ts'
 import { median, percentile, rounded } from './stats.ts'
 
@@ -83,7 +88,7 @@ function device(machineAt: number, at: number): Device {
 }
 
 /** Two of three tasks need more than any machine has free. */
-function pending(at: number): Waiting {
+function pending(at: number): TaskAwaitingPlacement {
   const needs = [
     { gpus: 4, min_vram_mib: 24_576 },
     { gpus: 1, min_vram_mib: 16_384, labels: ['fast'] },

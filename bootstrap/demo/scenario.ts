@@ -25,7 +25,6 @@ export interface DemoFallback {
   readonly finalResults: number
 }
 
-const invite = z.looseObject({ invite: z.string() })
 const taskDetail = z.looseObject({
   state: z.string(),
   node: z.string().nullish(),

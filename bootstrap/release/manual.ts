@@ -8,9 +8,9 @@ import {
   type CliIo,
   COMMON_OPTIONS,
   commandTexts,
+  commandWordsOf,
   groupedCommands,
   withSubcommands,
-  wordsOf,
 } from '../../src/cli/index.ts'
 import { FEATURES } from '../../src/features/index.ts'
 
@@ -107,7 +107,7 @@ export async function manualPages(version: string, at: Date): Promise<ReadonlyMa
   const commands = groupedCommands(program).flatMap(([, members]) => members)
   return new Map(
     [program, ...commands].map((command) => {
-      const name = wordsOf(command).join('-')
+      const name = commandWordsOf(command).join('-')
       const lines = [
         `.TH ${name.toUpperCase()} 1 ${at.toISOString().slice(0, 10)} "populi ${version}" "Populi Mesh"`,
         // Hyphenation would break options and paths.

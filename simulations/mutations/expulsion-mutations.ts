@@ -126,8 +126,8 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/node/joining/expulsion-duties.ts',
-        find: "savedItems(init.meta, KEY, schema, 'ended invite', init.logger)",
-        replace: "savedItems(init.meta, KEY, schema, 'ended invite', init.logger).slice(0, 0)",
+        find: "loadSavedItems(init.meta, KEY, schema, 'ended invite', init.logger)",
+        replace: "loadSavedItems(init.meta, KEY, schema, 'ended invite', init.logger).slice(0, 0)",
       },
       {
         file: 'src/node/joining/expulsion-duties.ts',

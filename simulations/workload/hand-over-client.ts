@@ -4,7 +4,7 @@
  */
 
 import { type Random, type TaskId, taskId } from '../../src/base/index.ts'
-import { type HandOverRecord, isGivenUp, TAKE } from '../../src/features/keepers/node/index.ts'
+import { type HandOverRecord, isGivenUp, KEEPER_TAKE } from '../../src/features/keepers/node/index.ts'
 import type { Keeping } from '../world/keeping.ts'
 import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
@@ -108,7 +108,7 @@ export class HandOverClient {
     this.world.queue.after(this.random.integer(0, LATE_MS_MAX), () =>
       this.atLaptop(async () => {
         if (offer && !this.isStopped)
-          await this.laptop.running?.rpc.request(keeper.peer, TAKE, offer, AGAIN_MS)
+          await this.laptop.running?.rpc.request(keeper.peer, KEEPER_TAKE, offer, AGAIN_MS)
       }),
     )
   }

@@ -6,7 +6,7 @@
  * When the faults have ended, the owner does what the manual says. He expels each stolen machine once. If the thief has
  * expelled machines, too, he repeats the command on those that do not agree, and once more if they have no leader.
  */
-import { Expelling, type MeshNode } from '../../src/node/index.ts'
+import { ExpulsionCommands, type MeshNode } from '../../src/node/index.ts'
 import type { TheftFault } from '../faults/injector.ts'
 import type { Plan } from '../scenarios/scenario.ts'
 import { identityOf, inviteFor, rosterEntryOf } from '../world/foundation.ts'
@@ -170,7 +170,7 @@ export class Theft {
       })
     }
     const parts = { node, registry, clock, scheduler: clock, config, identity: identityOf(machine.name) }
-    void new Expelling(parts).expel({ nodes: subjects.map(({ name }) => name) }).then(end, end)
+    void new ExpulsionCommands(parts).expel({ nodes: subjects.map(({ name }) => name) }).then(end, end)
     return true
   }
 

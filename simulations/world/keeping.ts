@@ -5,11 +5,11 @@
 
 import { type Clock, type NodeId, type PeerId, silentLogger, type TaskId } from '../../src/base/index.ts'
 import {
-  endedHere,
   type HandOverRecord,
   HandOvers,
   isUnanswered,
   Keeper,
+  markEndedLocally,
 } from '../../src/features/keepers/node/index.ts'
 import type { RunRequest, TaskView } from '../../src/node/control/index.ts'
 import { type MeshNode, type Scheduler, taskView } from '../../src/node/index.ts'
@@ -102,7 +102,7 @@ export class Keeping {
   async giveUp(id: TaskId): Promise<void> {
     if (this.handOvers.get(id)?.state !== 'withdrawn') return
     await this.handOvers.change(id, (now) => ({
-      ...endedHere(now, 'cancelled', 'given up', this.init.clock.wall()),
+      ...markEndedLocally(now, 'cancelled', 'given up', this.init.clock.wall()),
       isGivenUp: true,
     }))
   }

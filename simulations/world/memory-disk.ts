@@ -11,7 +11,7 @@
 
 import { assert, CodedError, present } from '../../src/base/index.ts'
 import {
-  corrupt,
+  corruptStoreError,
   DiskBudget,
   type DiskSpace,
   type Engine,
@@ -20,7 +20,7 @@ import {
   type OpenOptions,
   type Operation,
   openLogs,
-  openOn,
+  openStoresOnEngine,
   type Visitor,
   withOutputs,
 } from '../../src/store/index.ts'
@@ -245,7 +245,7 @@ class MemoryEngine implements Engine {
 
   async scan(prefix: number, visit: Visitor): Promise<void> {
     assert(this.disk.isHeldBy(this), 'a closed store was read')
-    if (!this.disk.isReadable) throw corrupt(this.path, 'EIO: i/o error, read')
+    if (!this.disk.isReadable) throw corruptStoreError(this.path, 'EIO: i/o error, read')
     // Latin-1 text sorts like the bytes that it stands for.
     const records = [...this.disk.records].filter(([key]) => key.charCodeAt(0) === prefix)
     records.sort(([left], [right]) => (left < right ? -1 : 1))
@@ -304,7 +304,7 @@ export async function openMemoryStores(
 ): Promise<NodeStores> {
   const space = new DiskBudget({ path: disk.path, measure: async () => disk.space })
   const { submitter, worker } = disk.outputs
-  const { stores } = await openOn(disk.open(), options)
+  const { stores } = await openStoresOnEngine(disk.open(), options)
   try {
     const files = { submitter: submitter.open(), worker: worker.open() }
     return withOutputs(stores, await openLogs(files, space, options.onProblem))

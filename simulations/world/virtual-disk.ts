@@ -4,7 +4,7 @@
  */
 
 import { present, type Random } from '../../src/base/index.ts'
-import { type NodeStores, rebuildOn } from '../../src/store/index.ts'
+import { type NodeStores, writeSalvagedRecords } from '../../src/store/index.ts'
 import type { EventQueue } from './event-queue.ts'
 import { MemoryDisk, openMemoryStores } from './memory-disk.ts'
 
@@ -34,7 +34,7 @@ const OUTPUT_BYTES_KEPT_MAX = 200
 /** Largest number of acknowledged batches that a disk may lose. */
 const LOST_BATCHES_MAX = 3
 
-type Kept = Parameters<typeof rebuildOn>[1]
+type Kept = Parameters<typeof writeSalvagedRecords>[1]
 const NOTHING_KEPT: Kept = { meta: new Map(), submitterJournal: new Map(), workerJournal: new Map() }
 
 export class VirtualDisk {
@@ -161,7 +161,7 @@ export class VirtualDisk {
   async rebuild(): Promise<void> {
     const kept = this.undamaged === undefined ? NOTHING_KEPT : await keptOf(this.undamaged)
     const fresh = new MemoryDisk(this.path)
-    await rebuildOn(fresh.open(), kept)
+    await writeSalvagedRecords(fresh.open(), kept)
     this.replace(fresh)
   }
 

@@ -49,7 +49,7 @@ export const acceptedUntil = (id: number, untilUnixMs: UnixMs): Answer =>
   accepted(id, { data: encode(untilUnixMs) })
 
 /** @throws CodedError `wire.malformed` when the answer contains no time. */
-export const untilOf = ({ data }: Extract<Answer, { ok: true }>): UnixMs =>
+export const decodeAnswerExpiry = ({ data }: Extract<Answer, { ok: true }>): UnixMs =>
   decode(unixMs, data ?? new Uint8Array(), 'time in an answer')
 
 export const refused = (code: ErrorCode, details: ErrorDetails = {}): Answer => ({
@@ -59,7 +59,7 @@ export const refused = (code: ErrorCode, details: ErrorDetails = {}): Answer => 
 })
 
 /** @throws CodedError the refusal, when the answer is one. */
-export function unwrap(value: Answer): Extract<Answer, { ok: true }> {
+export function unwrapAnswer(value: Answer): Extract<Answer, { ok: true }> {
   if (value.ok) return value
   if (isErrorCode(value.code)) throw new CodedError(value.code, value.details)
   throw new CodedError('peer.failed', { code: value.code, reason: 'the lease authority refused the request' })

@@ -39,8 +39,8 @@
  */
 import { type BootMs, LIMITS, type PeerId } from '../base/index.ts'
 import type { AutopilotOptions, CandidateView, VoterPlan, VoterView } from './voter-plan.ts'
-import { isDesktop, isLaptop, isOutdated, oddAtMost, seatsWithLaptopsLast } from './voter-seats.ts'
-import { truthOf } from './voter-truth.ts'
+import { isDesktop, isLaptop, isOutdated, oddVoterCount, seatsWithLaptopsLast } from './voter-seats.ts'
+import { describeVoterStatus } from './voter-truth.ts'
 
 /** An admitted peer or a current voter, with its role in the current Raft configuration. */
 interface Member extends CandidateView {
@@ -70,7 +70,7 @@ class Planner {
     this.now = now
     this.options = options
     this.members = membersOf(view, now - options.deadVoterDelayMs)
-    this.truth = truthOf(this.members)
+    this.truth = describeVoterStatus(this.members)
     const able = this.members.filter((member) => policyOf(member) !== 'never')
     this.areLaptopsLast = this.candidates().some(isDesktop) && !able.some(isOutdated)
   }
@@ -94,7 +94,7 @@ class Planner {
       (left, right) => Number(this.givesWay(left)) - Number(this.givesWay(right)) || bySeat(left, right),
     )
     const seats = this.seatsFor(ranked)
-    const seatsNow = oddAtMost(voters.length)
+    const seatsNow = oddVoterCount(voters.length)
     const best = ranked.slice(0, seats)
     if (seats >= seatsNow || this.mayShrinkTo(best)) return best
     // The group may not shrink yet, so some leaving voters keep their votes. Connected ones come first, even if their policy
@@ -115,7 +115,7 @@ class Planner {
   }
 
   private seatsFor(members: readonly Member[]): number {
-    return this.areLaptopsLast ? seatsWithLaptopsLast(members) : oddAtMost(members.length)
+    return this.areLaptopsLast ? seatsWithLaptopsLast(members) : oddVoterCount(members.length)
   }
 
   private givesWay(member: Member): boolean {

@@ -18,7 +18,7 @@ const NOT_FOR_PUBLIC: ReadonlySet<string | undefined> = new Set([
  * @param claimer the record of the node.
  * @param owner the owner of the node that signed the message, if known.
  */
-export function mayHandle(message: MailMessage, claimer: Fields, owner: string | undefined): boolean {
+export function mayHandleMessage(message: MailMessage, claimer: Fields, owner: string | undefined): boolean {
   const visibility = word(claimer['visibility']) ?? 'private'
   const privacyClass = word(message.privacyClass)
   if (visibility === 'public' && NOT_FOR_PUBLIC.has(privacyClass)) return false

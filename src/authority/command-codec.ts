@@ -14,7 +14,14 @@
  * A log may still begin with entries of version 0.1, which are maps throughout. These can be read as well.
  */
 import { z } from 'zod'
-import { CodedError, conform, decodeUnchecked, encode, firstDifference, LIMITS } from '../base/index.ts'
+import {
+  CodedError,
+  decodeUnchecked,
+  encode,
+  firstDifference,
+  LIMITS,
+  validateDecoded,
+} from '../base/index.ts'
 import {
   type AuthorityCommand,
   type ClientRequest,
@@ -167,7 +174,7 @@ function kindOf(value: unknown): string | number | undefined {
 
 /** Decodes with the schema alone. @throws CodedError `wire.malformed` */
 export const checkProposal = (value: unknown): Proposal =>
-  conform(Array.isArray(value) ? packedProposal : proposalSchema, value, 'authority command')
+  validateDecoded(Array.isArray(value) ? packedProposal : proposalSchema, value, 'authority command')
 
 /** @throws CodedError as `encodeProposal` */
 export function encodeClientRequest({ request, command }: ClientRequest): Uint8Array {
@@ -183,7 +190,7 @@ export function decodeClientRequest(data: Uint8Array): ClientRequest {
 }
 
 /** Validates a request that is handled locally instead of being sent to another node. @throws CodedError `input.invalid`, `wire.malformed` */
-export function checkedClientRequest(asked: ClientRequest): ClientRequest {
+export function validateLocalRequest(asked: ClientRequest): ClientRequest {
   const read = readClientRequest([packRequest(asked.request), pack(asked.command)])
   if (read === undefined) encodeClientRequest(asked)
   return read ?? asked
@@ -191,4 +198,4 @@ export function checkedClientRequest(asked: ClientRequest): ClientRequest {
 
 /** Decodes with the schema alone. @throws CodedError `wire.malformed` */
 export const checkClientRequest = (value: unknown): ClientRequest =>
-  conform(packedClientRequest, value, 'authority request')
+  validateDecoded(packedClientRequest, value, 'authority request')

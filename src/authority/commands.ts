@@ -6,7 +6,7 @@
 import { z } from 'zod'
 import { decode, encode, LIMITS } from '../base/index.ts'
 import {
-  admits,
+  admissionTermsSchema,
   bytes,
   count,
   leaseId,
@@ -66,7 +66,7 @@ const createInvite = z.object({
   derivedKey: bytes(LIMITS.inviteKeyBytesMax),
   expiresUnixMs: unixMs,
   /** Present when the inviting machine admits with its own key (ADR 0048). Requires the log feature `own_keys`. */
-  admits: admits.optional(),
+  admits: admissionTermsSchema.optional(),
 })
 
 /** A signed credential, and the addresses of its owner. */

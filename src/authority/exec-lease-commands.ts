@@ -7,7 +7,7 @@ import { type LeaseId, LIMITS, type UnixMs, unixMs } from '../base/index.ts'
 import { type Answer, accepted, acceptedUntil, refused } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { CommandOf } from './commands.ts'
-import { cooling, end } from './lease-commands.ts'
+import { endLease, refuseCoolingKey } from './lease-commands.ts'
 import type { ClientLease, Lease } from './rows.ts'
 
 export function grantToClient(context: ApplyContext, command: CommandOf<'exec.grant'>): Answer {
@@ -17,7 +17,7 @@ export function grantToClient(context: ApplyContext, command: CommandOf<'exec.gr
   if (holder === undefined) return refused('claimer.unknown', { claimer })
   const current = tables.leaseOf(scopeKey)
   if (isOf(current, claimer)) return prolong(context, { ...current, ttlMs })
-  if (current?.revocation !== undefined) return cooling(current)
+  if (current?.revocation !== undefined) return refuseCoolingKey(current)
   if (current !== undefined) return taken(current, proposal.atUnixMs)
   if (tables.leases.size >= LIMITS.leasesMax)
     return refused('lease.too_many', { count: tables.leases.size, max: LIMITS.leasesMax })
@@ -46,7 +46,7 @@ export function renewByClient(context: ApplyContext, command: CommandOf<'exec.re
 export function releaseByClient(context: ApplyContext, command: CommandOf<'exec.release'>): Answer {
   const lease = heldBy(context, command)
   if ('ok' in lease) return lease
-  end(context, lease, 'released')
+  endLease(context, lease, 'released')
   return accepted(lease.leaseId)
 }
 

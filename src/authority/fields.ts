@@ -58,7 +58,7 @@ export const unixMs = z
   .transform((value) => value as UnixMs)
 
 /** The role that an invite grants, and for how long. Without `forMs`, the machine stays until it leaves or is expelled. */
-export const admits = z.object({
+export const admissionTermsSchema = z.object({
   role: z.enum(ROLES),
   forMs: z.number().int().min(1).max(LIMITS.credentialValidityMs).optional(),
 })

@@ -37,7 +37,7 @@ interface LeasePlan {
 /** The fraction of the TTL after which the holder renews. It leaves time for retries before the lease expires. */
 const RENEW_PART = 1 / 3
 /** The fraction of the TTL after which an unanswered renewal is retried. */
-export const RETRY_PART = 1 / 12
+export const RETRY_TTL_FRACTION = 1 / 12
 /** An unanswered renewal never stops the work before this fraction of the TTL, however long the grace, so renewal gets a chance. */
 const TERM_PART_MIN = 1 / 2
 
@@ -147,7 +147,7 @@ export class HeldLease {
     if (now >= this.current.termAt) this.end ??= 'lost'
     if (this.end !== undefined) return this.end
     if (now < this.nextAttemptAt) return 'none'
-    this.nextAttemptAt = bootMs(now + this.currentTtlMs * RETRY_PART)
+    this.nextAttemptAt = bootMs(now + this.currentTtlMs * RETRY_TTL_FRACTION)
     return 'renew'
   }
 }

@@ -3,14 +3,14 @@
  * argument for leases. Pure: `node/` passes in committed entries and time, and stores the changes.
  */
 
-export { type Answer, answerSchema, untilOf, unwrap } from './answers.ts'
+export { type Answer, answerSchema, decodeAnswerExpiry, unwrapAnswer } from './answers.ts'
 export type { AuthorityEvent } from './apply-context.ts'
 export { planVoters } from './autopilot.ts'
 export {
-  checkedClientRequest,
   decodeClientRequest,
   encodeClientRequest,
   encodeProposal,
+  validateLocalRequest,
 } from './command-codec.ts'
 export {
   type ClientCommand,
@@ -21,20 +21,20 @@ export {
   type RosterEntry,
   rosterEntrySchema,
 } from './commands.ts'
-export { HeldLease, planLease, RETRY_PART, type StopBudget } from './held-lease.ts'
-export { isFarOff, majorityDistanceMs, nearerVoter } from './leader-place.ts'
+export { HeldLease, planLease, RETRY_TTL_FRACTION, type StopBudget } from './held-lease.ts'
+export { findNearerVoter, isFarFromMajority, majorityDistanceMs } from './leader-place.ts'
 export { expirySpanMs, LeaseExpiry } from './lease-expiry.ts'
-export { legacyPeer, sinceOf } from './legacy-peer.ts'
+export { legacyPeer, parseLegacyJoinIndex } from './legacy-peer.ts'
 export type { LegacyNode, MailMessage } from './legacy-rows.ts'
-export { LOG_FEATURES, type LogFeatures, neededByEntry } from './log-features.ts'
+export { featureNeededByEntry, LOG_FEATURES, type LogFeatures } from './log-features.ts'
 export { PeerHealth } from './peer-health.ts'
 export type { Lease } from './rows.ts'
-export { isAtAnchor, withReport } from './schedule-commands.ts'
+export { isAtAnchor, withReportedRun } from './schedule-commands.ts'
 export {
   type EndedRun,
   isInDoubt,
-  keyOfPlace,
   lastDueRunOf,
+  leaseKeyOfRun,
   type OpenRun,
   type RunPlace,
   type RunResult,

@@ -10,7 +10,7 @@ import type { LegacyNode } from './legacy-rows.ts'
 import type { Lease } from './rows.ts'
 import type { Tables } from './tables.ts'
 
-export function differences(
+export function deriveSnapshotEvents(
   before: Tables,
   after: Tables,
   appliedIndex: LogIndex,

@@ -19,14 +19,14 @@ export function majorityDistanceMs(roundTripsMs: readonly number[], voters: numb
 }
 
 /** Whether another voter could be clearly nearer to a majority than one at this distance. */
-export const isFarOff = (distanceMs: number): boolean =>
+export const isFarFromMajority = (distanceMs: number): boolean =>
   Number.isFinite(distanceMs) && distanceMs >= GAIN_MS_MIN
 
 /**
  * The voter that is nearest to a majority, if its commit latency would be at most half the leader's, and at least `GAIN_MS_MIN` lower. No
  * voter can beat the new leader by the same margin, so leadership does not move back and forth.
  */
-export function nearerVoter(
+export function findNearerVoter(
   leaderDistanceMs: number,
   others: VoterDistances,
   voters: number,

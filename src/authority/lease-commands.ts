@@ -9,7 +9,7 @@ export function grantLease(context: ApplyContext, command: CommandOf<'lease.gran
   const { scopeKey, holder, ttlMs } = command
   const currentId = tables.leaseOfKey.get(scopeKey)
   const current = currentId === undefined ? undefined : tables.leases.get(currentId)
-  if (current?.revocation !== undefined) return cooling(current)
+  if (current?.revocation !== undefined) return refuseCoolingKey(current)
   if (current !== undefined) {
     return refused('lease.held', { scopeKey, holder: current.holder, leaseId: current.leaseId })
   }
@@ -53,7 +53,7 @@ export function releaseLease(context: ApplyContext, command: CommandOf<'lease.re
   const { requester } = context.proposal
   const mayTakeBack = lease.grantor === requester && lease.renewals === 0
   if (lease.holder !== requester && !mayTakeBack) return notHolder(lease)
-  end(context, lease, 'released')
+  endLease(context, lease, 'released')
   return accepted(lease.leaseId)
 }
 
@@ -72,7 +72,7 @@ export function revokeLease(context: ApplyContext, command: CommandOf<'lease.rev
   }
   // A legacy client cannot be told to stop. It learns of the revocation when it renews.
   if (command.force || lease.client !== undefined) {
-    end(context, revoked, 'forced')
+    endLease(context, revoked, 'forced')
   } else if (lease.revocation === undefined) {
     context.tables.leases.put(lease.leaseId, revoked)
     context.events.push({ type: 'lease-revoked', lease: revoked })
@@ -89,19 +89,19 @@ export function expireLeases(context: ApplyContext, command: CommandOf<'lease.ex
   if (command.term !== context.term) return accepted()
   for (const { leaseId, renewals } of command.leases) {
     const lease = context.tables.leases.get(leaseId)
-    if (lease !== undefined && lease.renewals === renewals) end(context, lease, 'expired')
+    if (lease !== undefined && lease.renewals === renewals) endLease(context, lease, 'expired')
   }
   return accepted()
 }
 
-export function end(context: ApplyContext, lease: Lease, how: LeaseEnd): void {
+export function endLease(context: ApplyContext, lease: Lease, how: LeaseEnd): void {
   context.tables.leases.delete(lease.leaseId)
   context.tables.leaseOfKey.delete(lease.scopeKey)
   context.events.push({ type: 'lease-ended', lease, how })
 }
 
 /** Refuses a key whose revoked lease has not ended. No clock is read here: the lease ends at most one TTL after the last renewal or leader change. */
-export function cooling(lease: Lease): Answer {
+export function refuseCoolingKey(lease: Lease): Answer {
   const { scopeKey, holder, leaseId, ttlMs } = lease
   return refused('lease.cooling', { scopeKey, holder, leaseId, ttlMs })
 }

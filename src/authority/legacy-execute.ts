@@ -4,7 +4,12 @@ import type { ApplyContext } from './apply-context.ts'
 import type { CommandOf } from './commands.ts'
 import { grantToClient, releaseByClient, renewByClient } from './exec-lease-commands.ts'
 import type { LEGACY_COMMANDS } from './legacy-commands.ts'
-import { degradeLegacyNode, hearLegacyNode, joinLegacyNode, leaveLegacyNode } from './legacy-node-commands.ts'
+import {
+  applyLegacyHeartbeat,
+  degradeLegacyNode,
+  joinLegacyNode,
+  leaveLegacyNode,
+} from './legacy-node-commands.ts'
 import { acknowledgeMessage, claimMessage, deliverMessage, renewClaim } from './mail-commands.ts'
 import { useOnce } from './once-command.ts'
 
@@ -16,7 +21,7 @@ export function executeLegacy(context: ApplyContext, command: LegacyCommand): An
     case 'legacy.join':
       return joinLegacyNode(context, command)
     case 'legacy.beat':
-      return hearLegacyNode(context, command)
+      return applyLegacyHeartbeat(context, command)
     case 'legacy.leave':
       return leaveLegacyNode(context, command)
     case 'legacy.degrade':

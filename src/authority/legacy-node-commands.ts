@@ -40,7 +40,7 @@ export function joinLegacyNode(context: ApplyContext, command: CommandOf<'legacy
   })
 }
 
-export function hearLegacyNode(context: ApplyContext, command: CommandOf<'legacy.beat'>): Answer {
+export function applyLegacyHeartbeat(context: ApplyContext, command: CommandOf<'legacy.beat'>): Answer {
   const known = context.tables.legacy.nodes.get(command.nodeId)
   if (known === undefined) return addNode(context, command)
   return keep(context, known, { ...known.record, ...only(command.record, HEARTBEAT_FIELDS) })

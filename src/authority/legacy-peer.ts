@@ -21,7 +21,7 @@ export const legacyPeer = (since: LogIndex): PeerId =>
       .padStart(PEER_ID_CHARS - BEGIN.length, 'x')) as PeerId
 
 /** The log index encoded in a legacy peer id; `undefined` for an ordinary peer. */
-export function sinceOf(peer: PeerId): LogIndex | undefined {
+export function parseLegacyJoinIndex(peer: PeerId): LogIndex | undefined {
   const digits = LEGACY_PEER.exec(peer)?.[1]
   return digits === undefined ? undefined : logIndex(Number(digits.replaceAll('o', '0')))
 }

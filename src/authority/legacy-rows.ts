@@ -136,13 +136,13 @@ export const claimFormat: RowFormat<Claim> = {
 /** The highest message id imported from a former hub's mailbox, keyed by hub name. */
 const packedTaken = z.tuple([VERSION, positive]).transform(([, id]) => id)
 
-export const takenFormat: RowFormat<number> = {
+export const lastImportedIdFormat: RowFormat<number> = {
   encode: (id) => encode([1, id]),
   decode: (value) => decode(packedTaken, value, 'record of a former hub'),
 }
 
 /** The counters of the mailbox, in a single row. */
-export interface MailboxMarks {
+export interface MailboxCounters {
   /** The id of the next message. */
   readonly nextId: number
   /** The mailbox clock's reading when the leader's wall clock last showed `wallUnixMs`. */
@@ -152,9 +152,9 @@ export interface MailboxMarks {
 
 const packedMarks = z
   .tuple([VERSION, positive, count, unixMs])
-  .transform(([, nextId, timeMs, wallUnixMs]): MailboxMarks => ({ nextId, timeMs, wallUnixMs }))
+  .transform(([, nextId, timeMs, wallUnixMs]): MailboxCounters => ({ nextId, timeMs, wallUnixMs }))
 
-export const marksFormat: RowFormat<MailboxMarks> = {
+export const mailboxCountersFormat: RowFormat<MailboxCounters> = {
   encode: ({ nextId, timeMs, wallUnixMs }) => encode([1, nextId, timeMs, wallUnixMs]),
   decode: (value) => decode(packedMarks, value, 'marks of the mailbox'),
 }

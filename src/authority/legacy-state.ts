@@ -1,7 +1,7 @@
 /** The state that the scope keeps for legacy clients: their nodes, messages and consumed single-use keys. Part of `Tables`. */
 import type { PeerId, UnixMs } from '../base/index.ts'
-import { mayHandle } from './claim-policy.ts'
-import { legacyPeer, sinceOf } from './legacy-peer.ts'
+import { mayHandleMessage } from './claim-policy.ts'
+import { legacyPeer, parseLegacyJoinIndex } from './legacy-peer.ts'
 import { type LegacyNode, legacyNodeFormat, type MailMessage, usedOnceFormat } from './legacy-rows.ts'
 import { Mailbox } from './mailbox.ts'
 import { Table } from './table.ts'
@@ -27,7 +27,7 @@ export class LegacyState {
 
   /** The node with this peer id, if it has not left. */
   nodeOf(peer: PeerId): LegacyNode | undefined {
-    const since = sinceOf(peer)
+    const since = parseLegacyJoinIndex(peer)
     if (since === undefined) return undefined
     for (const node of this.nodes.values()) if (node.since === since) return node
     return undefined
@@ -40,7 +40,7 @@ export class LegacyState {
   nextMessage(receiver: string, claimer: string, now: UnixMs): MailMessage | undefined {
     const record = this.nodes.get(claimer)?.record ?? NOTHING
     return this.mailbox.next(receiver, claimer, now, (message) =>
-      mayHandle(message, record, this.ownerOf(message)),
+      mayHandleMessage(message, record, this.ownerOf(message)),
     )
   }
 

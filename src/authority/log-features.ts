@@ -8,7 +8,7 @@
 import { CodedError, PROTOCOL_FEATURES } from '../base/index.ts'
 import { decodeProposal } from './command-codec.ts'
 import type { AuthorityCommand } from './commands.ts'
-import { isAboutSchedule } from './schedule-rows.ts'
+import { isScheduleCommand } from './schedule-rows.ts'
 
 /** The features that one version of the program knows. Tests pass their own to simulate other versions. */
 export interface LogFeatures {
@@ -33,7 +33,7 @@ export const LOG_FEATURES: LogFeatures = {
         return 'own_schedules'
       // Add a case for each new kind of command, and for an existing command with field values that version 0.1 rejects.
       default:
-        return isAboutSchedule(command) ? 'schedules' : undefined
+        return isScheduleCommand(command) ? 'schedules' : undefined
     }
   },
 }
@@ -51,7 +51,7 @@ export function unknownFeatureIn(
 }
 
 /** The feature that a replica must know to apply an entry. For a command that this version does not know, returns its kind. */
-export function neededByEntry(data: Uint8Array, { neededBy }: LogFeatures): string | undefined {
+export function featureNeededByEntry(data: Uint8Array, { neededBy }: LogFeatures): string | undefined {
   try {
     return neededBy(decodeProposal(data).command)
   } catch (thrown) {

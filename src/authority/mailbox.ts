@@ -16,11 +16,11 @@ import {
   type Claim,
   claimFormat,
   type HandledMessage,
-  type MailboxMarks,
+  lastImportedIdFormat,
+  type MailboxCounters,
   type MailMessage,
-  marksFormat,
+  mailboxCountersFormat,
   messageFormat,
-  takenFormat,
 } from './legacy-rows.ts'
 import { Table } from './table.ts'
 
@@ -31,9 +31,9 @@ const MESSAGE_OVERHEAD_BYTES = 512
 export class Mailbox {
   private readonly messages = new Table<MailMessage | HandledMessage>('mail', messageFormat)
   private readonly claims = new Table<Claim>('claim', claimFormat)
-  private readonly marksTable = new Table<MailboxMarks>('mailbox', marksFormat)
+  private readonly marksTable = new Table<MailboxCounters>('mailbox', mailboxCountersFormat)
   /** The highest message id imported from each former hub, keyed by hub name. */
-  readonly taken = new Table<number>('hub', takenFormat)
+  readonly taken = new Table<number>('hub', lastImportedIdFormat)
   readonly tables = [this.messages, this.claims, this.marksTable, this.taken] as const
 
   /** Derived: by receiver. */
@@ -43,7 +43,7 @@ export class Mailbox {
   /** Derived: the size of all messages that are not acknowledged. */
   private bytes = 0
 
-  private get marks(): MailboxMarks {
+  private get marks(): MailboxCounters {
     return this.marksTable.get(MARKS) ?? { nextId: 1, timeMs: 0, wallUnixMs: unixMs(0) }
   }
 

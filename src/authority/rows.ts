@@ -11,7 +11,7 @@ import { bytesSchema, decode, encode, LIMITS, type UnixMs } from '../base/index.
 import { type Answer, accepted, answerSchema } from './answers.ts'
 import { type RosterEntry, rosterEntrySchema } from './commands.ts'
 import {
-  admits,
+  admissionTermsSchema,
   bytes,
   count,
   leaseId,
@@ -214,7 +214,7 @@ const invite = z.object({
   inviteId: text(LIMITS.idBytesMax),
   derivedKey: bytes(LIMITS.inviteKeyBytesMax),
   expiresUnixMs: unixMs,
-  admits: admits.optional(),
+  admits: admissionTermsSchema.optional(),
   /** The machine that created the invite, and the only one that may answer it. Present together with `admits`. */
   by: peer.optional(),
   /**

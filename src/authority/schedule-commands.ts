@@ -13,8 +13,8 @@ import { grantLease } from './lease-commands.ts'
 import {
   type EndedRun,
   isInDoubt,
-  keyOfPlace,
   lastDueRunOf,
+  leaseKeyOfRun,
   type OpenRun,
   type Schedule,
   type ScheduleCommand,
@@ -54,7 +54,7 @@ export function executeSchedule(context: ApplyContext, command: ScheduleCommand)
       return store(context, command.peer === undefined ? free : { ...free, anchor: command.peer })
     }
     case 'schedule.report': {
-      const reported = withReport(row, command)
+      const reported = withReportedRun(row, command)
       return reported === undefined ? changed(row) : store(context, reported)
     }
     default:
@@ -129,7 +129,7 @@ function withMissed(
  * Adds a run that the anchor started by itself, and corrects a miss recorded by a leader that could not reach the anchor.
  * @returns `undefined` when the report conflicts with the row.
  */
-export function withReport(
+export function withReportedRun(
   row: Schedule,
   { version, dueUnixMs, beganUnixMs, place, result }: Omit<CommandOf<'schedule.report'>, 'type' | 'name'>,
 ): Schedule | undefined {
@@ -176,7 +176,12 @@ function lease(context: ApplyContext, row: Schedule, { taskId, ttlMs }: CommandO
   const holder = context.proposal.requester
   if (run?.place?.peer !== holder || run.place.taskId !== taskId) return changed(row)
   if (run.isCancelled || isInDoubt(row)) return changed(row)
-  const answer = grantLease(context, { type: 'lease.grant', scopeKey: keyOfPlace(run.place), holder, ttlMs })
+  const answer = grantLease(context, {
+    type: 'lease.grant',
+    scopeKey: leaseKeyOfRun(run.place),
+    holder,
+    ttlMs,
+  })
   if (answer.ok) context.tables.schedules.put(row.name, { ...row, open: { ...run, leases: run.leases + 1 } })
   return answer
 }
@@ -201,7 +206,7 @@ const withEnded = (row: Schedule, run: EndedRun): Schedule => ({
 })
 
 const isLeased = (tables: Tables, { open: run }: Schedule): boolean =>
-  run?.place !== undefined && tables.leaseOfKey.has(keyOfPlace(run.place))
+  run?.place !== undefined && tables.leaseOfKey.has(leaseKeyOfRun(run.place))
 
 /** The answer's id is the number of the newest run. */
 function store({ tables, events }: ApplyContext, row: Schedule): Answer {

@@ -77,7 +77,7 @@ export const scheduleFormat = {
   decode: (value: Uint8Array): Schedule => decode(schedule, value, 'schedule record'),
 }
 
-export const keyOfPlace = (at: RunPlace): ScopeKey => `task:${at.taskId}` as ScopeKey
+export const leaseKeyOfRun = (at: RunPlace): ScopeKey => `task:${at.taskId}` as ScopeKey
 
 /** The run began before a takeover, so a lost part of the log may have moved it or ended it. */
 export const isInDoubt = ({ open, takenOverUnixMs }: Schedule): boolean =>
@@ -139,5 +139,5 @@ export const SCHEDULE_STEPS = [
 export type ScheduleStep = z.output<(typeof SCHEDULE_STEPS)[number]>
 export type ScheduleCommand = z.output<(typeof SCHEDULE_COMMANDS)[number]> | ScheduleStep
 
-export const isAboutSchedule = (command: { readonly type: string }): command is ScheduleCommand =>
+export const isScheduleCommand = (command: { readonly type: string }): command is ScheduleCommand =>
   command.type.startsWith('schedule.')

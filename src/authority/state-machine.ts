@@ -29,7 +29,7 @@ import { type Answer, accepted, refused } from './answers.ts'
 import type { ApplyContext, AuthorityEvent } from './apply-context.ts'
 import { decodeProposal } from './command-codec.ts'
 import type { AuthorityCommand, Proposal, RosterEntry } from './commands.ts'
-import { differences } from './install.ts'
+import { deriveSnapshotEvents } from './install.ts'
 import { expireLeases, grantLease, releaseLease, renewLease, revokeLease } from './lease-commands.ts'
 import { executeLegacy } from './legacy-execute.ts'
 import type { LegacyView } from './legacy-state.ts'
@@ -37,7 +37,7 @@ import { LOG_FEATURES, type LogFeatures, unknownFeatureIn, unknownNameIn } from 
 import { admitPeer, createInvite, foundScope } from './roster-commands.ts'
 import type { Invite, Lease } from './rows.ts'
 import { executeSchedule, recordTakeover } from './schedule-commands.ts'
-import { isAboutSchedule, type Schedule } from './schedule-rows.ts'
+import { isScheduleCommand, type Schedule } from './schedule-rows.ts'
 import { openSession, recallAnswer, rememberAnswer } from './sessions.ts'
 import { encodeSnapshot } from './snapshot.ts'
 import type { RecordChange, SavedState } from './state-store.ts'
@@ -187,7 +187,7 @@ export class AuthorityStateMachine {
     after.restore(records)
     this.tables = after
     this.applied = appliedIndex
-    return differences(before, after, appliedIndex)
+    return deriveSnapshotEvents(before, after, appliedIndex)
   }
 
   /** Features that entries of the log may use. */
@@ -277,6 +277,6 @@ function execute(context: ApplyContext, command: AuthorityCommand): Answer {
       context.tables.features.put(command.feature, true)
       return accepted()
     default:
-      return isAboutSchedule(command) ? executeSchedule(context, command) : executeLegacy(context, command)
+      return isScheduleCommand(command) ? executeSchedule(context, command) : executeLegacy(context, command)
   }
 }

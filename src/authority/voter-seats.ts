@@ -20,7 +20,7 @@ const VOTERS_MAX = 5
 type Machine = Pick<CandidateView, 'kind'>
 
 /** The largest odd number of voters out of `count`: 0, 1, 3 or 5. */
-export function oddAtMost(count: number): number {
+export function oddVoterCount(count: number): number {
   const most = Math.min(count, VOTERS_MAX)
   return most % 2 === 1 ? most : Math.max(0, most - 1)
 }
@@ -28,7 +28,7 @@ export function oddAtMost(count: number): number {
 /** How many of these machines vote when laptops rank last. */
 export function seatsWithLaptopsLast(machines: readonly Machine[]): number {
   const others = machines.filter((machine) => !isLaptop(machine)).length
-  return oddAtMost(others === 2 ? Math.min(machines.length, 3) : others)
+  return oddVoterCount(others === 2 ? Math.min(machines.length, 3) : others)
 }
 
 export const isLaptop = ({ kind }: Machine): boolean => kind === 'laptop'

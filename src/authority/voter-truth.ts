@@ -12,7 +12,7 @@ interface Fact {
   readonly isConnected: boolean
 }
 
-export function truthOf(members: readonly Fact[]): string {
+export function describeVoterStatus(members: readonly Fact[]): string {
   const voters = members.filter(({ isVoter }) => isVoter)
   const [first] = voters
   if (first === undefined) return 'the lease authority has no voter'

@@ -2,29 +2,33 @@
 
 import type { Resources } from './resources.ts'
 
-export interface Amount {
+export interface ResourceAmount {
   readonly cores: number
   readonly memoryMib: number
 }
 
-export const NO_AMOUNT: Amount = { cores: 0, memoryMib: 0 }
+export const NO_AMOUNT: ResourceAmount = { cores: 0, memoryMib: 0 }
 
 /** Floating-point tolerance: ten reservations of 0.1 cores must fit into one core. */
 const ROUNDING = 1e-6
 
 /** `undefined` for a task that reserves nothing. */
-export const reservationOf = ({ cores = 0, memory_mib = 0 }: Resources = {}): Amount | undefined =>
+export const reservationOf = ({ cores = 0, memory_mib = 0 }: Resources = {}): ResourceAmount | undefined =>
   cores === 0 && memory_mib === 0 ? undefined : { cores, memoryMib: memory_mib }
 
-export const plus = (one: Amount, other: Amount, times = 1): Amount => ({
+export const addAmounts = (one: ResourceAmount, other: ResourceAmount, times = 1): ResourceAmount => ({
   cores: one.cores + other.cores * times,
   memoryMib: one.memoryMib + other.memoryMib * times,
 })
 
-export const minus = (one: Amount, other: Amount): Amount => plus(one, other, -1)
+export const subtractAmounts = (one: ResourceAmount, other: ResourceAmount): ResourceAmount =>
+  addAmounts(one, other, -1)
 
 /** The first insufficient resource, or `undefined` if `need` fits. A resource that is not needed always fits, even if `free` is negative. */
-export function lackOf(need: Amount, free: Amount): 'cores' | 'memory' | undefined {
+export function findShortResource(
+  need: ResourceAmount,
+  free: ResourceAmount,
+): 'cores' | 'memory' | undefined {
   if (need.cores > 0 && need.cores > free.cores + ROUNDING) return 'cores'
   return need.memoryMib > 0 && need.memoryMib > free.memoryMib + ROUNDING ? 'memory' : undefined
 }

@@ -8,7 +8,7 @@ import { assert, present } from './assert.ts'
 import { BULK_BYTES_MIN, BulkTokenizer, bulkHead } from './bulk-cbor.ts'
 import { CodedError } from './errors.ts'
 import { decodePlain, encodePlain } from './plain-cbor.ts'
-import { mayHoldMarks, type Readings, TextTokenizer, textEncoders } from './text-marks.ts'
+import { type DecodeCount, mayContainBom, TextTokenizer, textEncoders } from './text-marks.ts'
 
 const DECODE_OPTIONS = {
   strict: true,
@@ -29,12 +29,12 @@ const ENCODE_OPTIONS = { ignoreUndefinedProperties: true } as const
  * Encodes a value without its `undefined` fields.
  * @param readings 0 for bytes that are only compared or signed, and 2 for bytes that a leader of version 0.1 may read and write again.
  */
-export function encode(value: unknown, readings: Readings = 1): Uint8Array {
+export function encode(value: unknown, readings: DecodeCount = 1): Uint8Array {
   const plain = encodePlain(value)
   if (plain !== undefined) return plain
   const short = cborEncode(value, ENCODE_OPTIONS)
   const bytes =
-    readings > 0 && mayHoldMarks(short)
+    readings > 0 && mayContainBom(short)
       ? cborEncode(value, { ...ENCODE_OPTIONS, typeEncoders: textEncoders(readings) })
       : short
   // For some lengths cborg returns a Buffer. Its `slice` does not copy, unlike that of a plain `Uint8Array`.
@@ -44,7 +44,7 @@ export function encode(value: unknown, readings: Readings = 1): Uint8Array {
 }
 
 /** Like `encode`, but returns chunks. A large `bytes` field becomes the last chunk, without being copied. */
-export function encodeSharing(message: object): readonly Uint8Array[] {
+export function encodeZeroCopy(message: object): readonly Uint8Array[] {
   const bytes = 'bytes' in message ? message.bytes : undefined
   if (!(bytes instanceof Uint8Array) || bytes.length < BULK_BYTES_MIN) return [encode(message)]
   const others = encode({ ...message, bytes: undefined })
@@ -63,7 +63,7 @@ export function decode<Schema extends z.ZodType>(
   bytes: Uint8Array,
   what: string,
 ): z.output<Schema> {
-  return conform(schema, decodeUnchecked(bytes, what), what)
+  return validateDecoded(schema, decodeUnchecked(bytes, what), what)
 }
 
 /**
@@ -71,11 +71,11 @@ export function decode<Schema extends z.ZodType>(
  * @param readings the same as in `encode`, or 0 to read like version 0.1, which loses a U+FEFF that it wrote itself.
  * @throws as `decode`
  */
-export function decodeUnchecked(bytes: Uint8Array, what: string, readings: Readings = 1): unknown {
+export function decodeUnchecked(bytes: Uint8Array, what: string, readings: DecodeCount = 1): unknown {
   const plain = decodePlain(bytes)
   if (plain !== undefined) return plain
   try {
-    if (readings === 0 || !mayHoldMarks(bytes)) return cborDecode(bytes, DECODE_OPTIONS)
+    if (readings === 0 || !mayContainBom(bytes)) return cborDecode(bytes, DECODE_OPTIONS)
     const view = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
     const tokenizer = new TextTokenizer(view, DECODE_OPTIONS, readings)
     return cborDecode(bytes, { ...DECODE_OPTIONS, tokenizer })
@@ -85,7 +85,7 @@ export function decodeUnchecked(bytes: Uint8Array, what: string, readings: Readi
 }
 
 /** Like `decodeUnchecked`, but large byte strings are views of `bytes`. @throws as `decode` */
-export function decodeSharing(bytes: Uint8Array, what: string): unknown {
+export function decodeZeroCopy(bytes: Uint8Array, what: string): unknown {
   if (bytes.length < BULK_BYTES_MIN) return decodeUnchecked(bytes, what)
   try {
     return cborDecode(bytes, { ...DECODE_OPTIONS, tokenizer: new BulkTokenizer(bytes, DECODE_OPTIONS) })
@@ -98,7 +98,7 @@ const notCbor = (what: string, cause: unknown): CodedError =>
   new CodedError('wire.malformed', { what, reason: 'the bytes are not CBOR' }, { cause })
 
 /** The second half of `decode`: checks a value against a schema. @throws as `decode` */
-export function conform<Schema extends z.ZodType>(
+export function validateDecoded<Schema extends z.ZodType>(
   schema: Schema,
   value: unknown,
   what: string,

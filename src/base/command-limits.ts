@@ -20,7 +20,7 @@ export const hasLimits = ({ max_memory_mib, max_cores }: Resources = {}): boolea
   max_memory_mib !== undefined || max_cores !== undefined
 
 /** @param blockers as the machine reports them; absent if its version does not support limits. */
-export function limitObjections(
+export function findLimitBlockers(
   resources: Resources = {},
   blockers: readonly string[] = ['limits_need_update'],
 ): readonly LimitBlocker[] {

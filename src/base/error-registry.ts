@@ -1,5 +1,5 @@
 import { type ErrorEntry, entry } from './error-entry.ts'
-import { ANYWHERE_ERRORS } from './errors-of/anywhere.ts'
+import { SHARED_TASK_ERRORS } from './errors-of/anywhere.ts'
 import { BACKUP_ERRORS } from './errors-of/backup.ts'
 import { CONTAINER_ERRORS } from './errors-of/containers.ts'
 import { DOCTOR_ERRORS } from './errors-of/doctor.ts'
@@ -234,7 +234,7 @@ export const ERRORS = {
   ),
   // task and exec
   ...TASK_ERRORS,
-  ...ANYWHERE_ERRORS,
+  ...SHARED_TASK_ERRORS,
   // files
   ...FILES_ERRORS,
   ...PROBLEM_ERRORS,

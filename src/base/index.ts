@@ -2,20 +2,28 @@
  * base: code that every module may import, and that imports no other module. It has branded ids, the two clocks, seeded randomness,
  * invariants, the registries of errors, reasons and events, the codec, and the limits.
  */
-export { type Amount, isShortage, lackOf, minus, NO_AMOUNT, plus, reservationOf } from './amount.ts'
+export {
+  addAmounts,
+  findShortResource,
+  isShortage,
+  NO_AMOUNT,
+  type ResourceAmount,
+  reservationOf,
+  subtractAmounts,
+} from './amount.ts'
 export { assert, InvariantError, present, unreachable } from './assert.ts'
 export { type Clock, type ClockSource, SystemClock } from './clock.ts'
 export {
   bytesSchema,
-  conform,
   decode,
-  decodeSharing,
   decodeUnchecked,
+  decodeZeroCopy,
   encode,
-  encodeSharing,
+  encodeZeroCopy,
+  validateDecoded,
 } from './codec.ts'
 export { collectGarbage } from './collect-garbage.ts'
-export { hasLimits, isLimitBlocker, type LimitBlocker, limitObjections } from './command-limits.ts'
+export { findLimitBlockers, hasLimits, isLimitBlocker, type LimitBlocker } from './command-limits.ts'
 export { commandLine } from './command-line.ts'
 export {
   CodedError,
@@ -34,12 +42,12 @@ export { LAUNCHER_FIELDS, LAUNCHER_TOKEN, pickLauncher } from './group-launcher.
 export * from './ids.ts'
 export { LIMITS } from './limits.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'
-export { countPassingBytes } from './passing-buffers.ts'
+export { countStreamedBytes } from './passing-buffers.ts'
 export { firstDifference, isPlainData, refuseUnstorable } from './plain-data.ts'
 export { Random } from './random.ts'
 export { REASONS, type Reason } from './reasons.ts'
 export {
-  acceptsKind,
+  acceptsGpuKind,
   type Demand,
   demandSchema,
   GPU_KIND_CHOICES,
@@ -56,6 +64,6 @@ export {
 } from './resources.ts'
 export { ROLES, type Role } from './roles.ts'
 export { isSecretVariable } from './secret-variables.ts'
-export { trySideBySide } from './side-by-side.ts'
-export { memoryText, SIZE_UNITS, sizeText } from './size-text.ts'
+export { raceStaggered } from './side-by-side.ts'
+export { formatMemory, formatSize, SIZE_UNITS } from './size-text.ts'
 export { KiB, MiB } from './units.ts'

@@ -13,7 +13,7 @@ const COLLECT_EVERY_BYTES = 4 * MiB
 let passed = { in: 0, out: 0 }
 
 /** Each direction is counted separately. Otherwise a relaying node would collect twice while a buffer is in flight, and V8 would promote it to the old generation. */
-export function countPassingBytes(direction: 'in' | 'out', bytes: number): void {
+export function countStreamedBytes(direction: 'in' | 'out', bytes: number): void {
   passed[direction] += bytes
   if (passed[direction] < COLLECT_EVERY_BYTES) return
   passed = { in: 0, out: 0 }

@@ -67,7 +67,7 @@ export const resourcesSchema = neededSchema.transform((needed): Resources => {
 export const needsNvidia = ({ min_driver, min_cuda, same_nvlink }: Resources): boolean =>
   min_driver !== undefined || min_cuda !== undefined || same_nvlink === true
 
-export function acceptsKind(resources: Resources, kind: GpuKind): boolean {
+export function acceptsGpuKind(resources: Resources, kind: GpuKind): boolean {
   const { gpu_kind: wanted = 'nvidia' } = resources
   return (wanted === kind || wanted === 'any') && (kind === 'nvidia' || !needsNvidia(resources))
 }

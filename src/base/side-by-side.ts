@@ -13,7 +13,7 @@ const STAGGER_MS = 300
  * continues, so that a good address does not lose because one side is busy.
  * @throws AggregateError with the failures of all attempts, in the order of the candidates. After `signal` is aborted, no attempt starts.
  */
-export function trySideBySide<Candidate, Result>(
+export function raceStaggered<Candidate, Result>(
   candidates: readonly Candidate[],
   attempt: (candidate: Candidate, signal: AbortSignal, answers: () => void) => Promise<Result>,
   signal: AbortSignal | undefined,

@@ -2,7 +2,7 @@
 export const SIZE_UNITS = ['kB', 'MB', 'GB', 'TB'] as const
 
 /** Such as `412 MB` or `3.1 GB`. */
-export function sizeText(bytes: number): string {
+export function formatSize(bytes: number): string {
   if (bytes < 1000) return bytes === 1 ? '1 byte' : `${bytes} bytes`
   const power = Math.min(SIZE_UNITS.length, Math.floor(Math.log10(bytes) / 3))
   const value = bytes / 1000 ** power
@@ -10,5 +10,5 @@ export function sizeText(bytes: number): string {
 }
 
 /** Such as `512 MiB` or `7.5 GiB`. */
-export const memoryText = (mib: number): string =>
+export const formatMemory = (mib: number): string =>
   mib < 1024 ? `${mib} MiB` : `${Number((mib / 1024).toFixed(1))} GiB`

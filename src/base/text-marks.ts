@@ -10,14 +10,14 @@ const MARK_CODE = 0xfeff
 const MARK_BYTES = Buffer.from(MARK)
 
 /** How many decoders of version 0.1 read a value, including the last one. */
-export type Readings = 0 | 1 | 2
+export type DecodeCount = 0 | 1 | 2
 
 /** A quick check for U+FEFF anywhere in the bytes, which rules out nearly every message. */
-export const mayHoldMarks = (bytes: Uint8Array): boolean =>
+export const mayContainBom = (bytes: Uint8Array): boolean =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(MARK_BYTES)
 
 /** An option for cborg's `encode`. */
-export const textEncoders = (readings: Readings): NonNullable<EncodeOptions['typeEncoders']> => ({
+export const textEncoders = (readings: DecodeCount): NonNullable<EncodeOptions['typeEncoders']> => ({
   string: (text: string) =>
     text.charCodeAt(0) === MARK_CODE ? new Token(Type.string, MARK.repeat(readings) + text) : null,
 })
@@ -27,9 +27,9 @@ export const textEncoders = (readings: Readings): NonNullable<EncodeOptions['typ
  * mark can only come from that version, so it is kept.
  */
 export class TextTokenizer extends Tokenizer {
-  private readonly readings: Readings
+  private readonly readings: DecodeCount
 
-  constructor(bytes: Uint8Array, options: DecodeOptions, readings: Readings) {
+  constructor(bytes: Uint8Array, options: DecodeOptions, readings: DecodeCount) {
     super(bytes, options)
     this.readings = readings
   }

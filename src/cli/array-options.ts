@@ -5,7 +5,7 @@ import { hasPlaceholder } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import type { ArrayIndices } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
-import { isOlderNode, refuseOlderNode } from './older-node.ts'
+import { checkNodeSupportsOptions, isOlderNode } from './older-node.ts'
 import { printable } from './render/index.ts'
 import { reasonText } from './render/task.ts'
 
@@ -20,7 +20,11 @@ export interface ArrayOptions {
 const OLDER_AT_ONCE = 4
 
 /** @returns the request with its array, if the options ask for one. @throws CodedError */
-export async function withArray(cli: Cli, options: ArrayOptions, request: RunRequest): Promise<RunRequest> {
+export async function applyArrayOptions(
+  cli: Cli,
+  options: ArrayOptions,
+  request: RunRequest,
+): Promise<RunRequest> {
   const { array, each, everywhere, atOnce = array?.atOnce } = options
   const [kind, other] = given({ '--array': array, '--each': each, '--everywhere': everywhere })
   if (kind === undefined && atOnce !== undefined)
@@ -30,7 +34,7 @@ export async function withArray(cli: Cli, options: ArrayOptions, request: RunReq
       accepts: 'the option --array, --each or --everywhere beside it',
     })
   if (kind === undefined) return request
-  refuseBeside(kind, {
+  refuseConflictingOptions(kind, {
     ...(other && { [other]: true }),
     ...(everywhere && { '--on': request.on, '--fallback': request.fallback, '--machines': request.machines }),
   })
@@ -46,7 +50,7 @@ export async function withArray(cli: Cli, options: ArrayOptions, request: RunReq
     const isOlder = atOnce === undefined && (await isOlderNode(cli, '0.3'))
     return { ...request, array: { indices: array.indices, atOnce: isOlder ? OLDER_AT_ONCE : atOnce } }
   }
-  await refuseOlderNode(cli, { '--everywhere': true }, '0.3')
+  await checkNodeSupportsOptions(cli, { '--everywhere': true }, '0.3')
   const machines = await lendingMachines(cli, request)
   return { ...request, array: { indices: [[1, machines.length]], atOnce, machines } }
 }
@@ -72,7 +76,7 @@ const given = (options: Readonly<Record<string, unknown>>): readonly string[] =>
   Object.keys(options).filter((name) => options[name] !== undefined)
 
 /** @throws CodedError `task.options_clash` when any option in `others` was given. */
-export function refuseBeside(option: string, others: Readonly<Record<string, unknown>>): void {
+export function refuseConflictingOptions(option: string, others: Readonly<Record<string, unknown>>): void {
   const [other] = given(others)
   if (other !== undefined) throw new CodedError('task.options_clash', { option, other })
 }

@@ -20,7 +20,7 @@ export async function writeNewJson(cli: Cli, flag: string, file: string, content
 }
 
 /** The GPUs of this machine without personal data, read with the settings of its node. No node has to exist. @throws CodedError `config.…` */
-export async function gpuCaptureOf({ dataDir, io, features }: Cli): Promise<GpuCapture> {
+export async function captureLocalGpus({ dataDir, io, features }: Cli): Promise<GpuCapture> {
   const [{ loadConfig }, { captureGpus }] = await Promise.all([
     import('../node/config/index.ts'),
     import('../gpu/index.ts'),

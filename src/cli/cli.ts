@@ -37,7 +37,7 @@ import { addVersion } from './commands/version.ts'
 import { addWait } from './commands/wait.ts'
 import type { CliDeps } from './deps.ts'
 import { calledName, reportError, reportUsage } from './errors.ts'
-import { commandTexts, descend } from './help/command-text.ts'
+import { commandTexts, resolveSubcommand } from './help/command-text.ts'
 import { formatHelp } from './help/layout.ts'
 import type { CliIo } from './io.ts'
 
@@ -98,7 +98,7 @@ function withHelpOption(program: Command, argv: readonly string[]): readonly str
   const isName = (word: string, at: number): boolean => !word.startsWith('-') && !isValue(at)
   const isHelp = argv.find(isName) === 'help'
   const called = isHelp ? argv.toSpliced(argv.findIndex(isName), 1).filter((word) => word !== '--all') : argv
-  const [command, [unknown]] = descend(program, argv.filter(isName).slice(isHelp ? 1 : 0))
+  const [command, [unknown]] = resolveSubcommand(program, argv.filter(isName).slice(isHelp ? 1 : 0))
   if (
     unknown !== undefined &&
     unknown !== 'help' &&

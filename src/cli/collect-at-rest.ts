@@ -21,7 +21,7 @@ interface Memory {
 }
 
 /** @returns a function to call every `POLL_MS`. Its first call in an idle node always collects, to free the garbage from startup. */
-export function collectorAtRest(memory: Memory): () => void {
+export function createIdleCollector(memory: Memory): () => void {
   let afterLast = Number.NEGATIVE_INFINITY
   let polls = POLLS_BETWEEN
   return () => {
@@ -35,9 +35,9 @@ export function collectorAtRest(memory: Memory): () => void {
 }
 
 /** Collects whenever the node is idle. */
-export function collectAtRest(): void {
+export function collectGarbageWhenIdle(): void {
   let before = performance.eventLoopUtilization()
-  const display = collectorAtRest({
+  const poll = createIdleCollector({
     busyPart: () => {
       const now = performance.eventLoopUtilization()
       const { utilization } = performance.eventLoopUtilization(now, before)
@@ -47,5 +47,5 @@ export function collectAtRest(): void {
     rssBytes: () => process.memoryUsage.rss(),
     collect: () => collectGarbage({ type: 'major', execution: 'sync', flavor: 'last-resort' }),
   })
-  setInterval(display, POLL_MS).unref()
+  setInterval(poll, POLL_MS).unref()
 }

@@ -14,10 +14,10 @@ import {
 } from '../node/control/index.ts'
 import { allTaskOptions, type TaskOption, type TaskOptionsOwner } from '../node/task-options/index.ts'
 import type { CliDeps } from './deps.ts'
-import { type CommandText, commandTexts, GROUPS } from './help/command-text.ts'
+import { type CommandText, commandTexts, HELP_GROUPS } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
 import { dataDirectory } from './options.ts'
-import { chosenMesh, type MeshOptions, meshNotice } from './profiles.ts'
+import { type MeshOptions, meshNotice, resolveMeshOptions } from './profiles.ts'
 import { type Paint, paintFor } from './render/paint.ts'
 
 const LINE_FEED = 0x0a
@@ -127,7 +127,7 @@ export function addCommand<Options>(
       cli.json = options.json === true
       if (text.hasOwnMesh !== true) {
         const typed = { ...options, ...command.opts<MeshOptions>() }
-        const mesh = chosenMesh(typed, cli.io)
+        const mesh = resolveMeshOptions(typed, cli.io)
         cli.dataDir = mesh.dataDir
         cli.profile = mesh.profile
         cli.isDataDirGiven = (typed.dataDir ?? mesh.profile) !== undefined
@@ -137,7 +137,7 @@ export function addCommand<Options>(
       await run(options as Options, command.args)
     })
   commandTexts.set(command, text)
-  if (text.group !== undefined) command.helpGroup(GROUPS[text.group])
+  if (text.group !== undefined) command.helpGroup(HELP_GROUPS[text.group])
   const { loadOptions } = text
   if (loadOptions !== undefined)
     program.hook('preSubcommand', (_, called) => (called === command ? loadOptions() : undefined))
@@ -148,9 +148,9 @@ export function addCommand<Options>(
 export const addParentCommand = (
   program: Command,
   name: string,
-  group: keyof typeof GROUPS,
+  group: keyof typeof HELP_GROUPS,
   summary: string,
-): Command => program.command(name).summary(summary).description(summary).helpGroup(GROUPS[group])
+): Command => program.command(name).summary(summary).description(summary).helpGroup(HELP_GROUPS[group])
 
 /** The commands of a feature, and its additions to commands of the core. */
 export interface CliFeature extends SettingsOwner, TaskOptionsOwner {

@@ -12,9 +12,9 @@ import type { checkOwnInvite } from '../node/identity/index.ts'
 import type {
   ArchivedFolder,
   checkStore,
-  inviteForWords,
-  isInUse,
-  machineAtRest,
+  exchangeWordsForInvite,
+  isStoreInUse,
+  readStoppedNodeInfo,
   rejoinStore,
 } from '../node/index.ts'
 import type { Membership } from './render/role.ts'
@@ -23,11 +23,11 @@ import type { ServiceManager } from './service/service-manager.ts'
 /** The functions of the node that the commands call. Tests replace them. */
 export interface CliDeps {
   readonly version: string
-  readonly inviteForWords: typeof inviteForWords
+  readonly inviteForWords: typeof exchangeWordsForInvite
   readonly checkStore: typeof checkStore
   readonly rejoinStore: typeof rejoinStore
-  readonly machineAtRest: typeof machineAtRest
-  readonly isInUse: typeof isInUse
+  readonly machineAtRest: typeof readStoppedNodeInfo
+  readonly isInUse: typeof isStoreInUse
   readonly checkOwnInvite: typeof checkOwnInvite
   /** @throws CodedError `store.absent`, `node.left`, `node.ended`, `store.…` */
   readMembership(dataDir: string): Promise<EnrolledNode & { readonly isFounder: boolean }>

@@ -8,7 +8,7 @@ const STANDARD_ERROR = 2
 const LOG_POLL_MS = 10_000
 const PRIVATE = 0o600
 
-export const logOf = (dataDir: string): string => join(dataDir, 'node.log')
+export const nodeLogPath = (dataDir: string): string => join(dataDir, 'node.log')
 
 /** As `CliDeps.startDetached`. The first line of `up --json` says that the node is ready, or why it did not start. */
 export async function startDetached(
@@ -43,8 +43,8 @@ export async function startDetached(
  * Rotates the log by copy and truncate, if standard error is the file that `startDetached` opened. The file is open in append mode, so
  * writes continue at its new end.
  */
-export function boundLog(dataDir: string): void {
-  const path = logOf(dataDir)
+export function startLogRotation(dataDir: string): void {
+  const path = nodeLogPath(dataDir)
   const file = statSync(path, { throwIfNoEntry: false })
   const { dev, ino } = fstatSync(STANDARD_ERROR)
   if (file === undefined || file.ino !== ino || file.dev !== dev) return

@@ -1,10 +1,10 @@
 /** Prints errors for people: one sentence and one hint, without a stack trace. */
 import type { Command, CommanderError } from 'commander'
 import { type CodedError, commandLine, toCodedError } from '../base/index.ts'
-import { nearest } from '../base/values/index.ts'
+import { findClosestWord } from '../base/values/index.ts'
 import { toJson } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
-import { commandTexts, descend, withSubcommands, wordsOf } from './help/command-text.ts'
+import { commandTexts, commandWordsOf, resolveSubcommand, withSubcommands } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
 import { withLocalAdvice } from './local-advice.ts'
 import type { MeshOptions } from './profiles.ts'
@@ -72,7 +72,7 @@ export async function reportUsage(
   if (thrown.code === 'commander.help') return EXIT_USAGE
   const guessed = thrown.code === 'commander.unknownCommand' ? guessedLines(program) : []
   // Do not mistake an argument of the unknown command for a command, such as `top` in `ssh attic top`.
-  const refused = guessed.length > 0 ? wordsOf(descend(program, program.args)[0]) : argv
+  const refused = guessed.length > 0 ? commandWordsOf(resolveSubcommand(program, program.args)[0]) : argv
   const path = commandPath(program, refused)
   const sentence = thrown.message.replace(/^error: /, '')
   const meant = guessed.map((line) => `\`${line}\``).join(' or ') || meantBy(sentence, path.at(-1) ?? program)
@@ -112,15 +112,16 @@ function onlyForSubmit(sentence: string, [program, called]: readonly Command[]):
 /** The command or option whose name is closest to the unknown one. */
 function meantBy(sentence: string, command: Command): string | undefined {
   const [, kind, typed = ''] = /^unknown (command|option) '([^'=]+)/.exec(sentence) ?? []
-  if (kind === 'command') return nearest(typed, [...command.commands.map((one) => one.name()), 'help'])
+  if (kind === 'command')
+    return findClosestWord(typed, [...command.commands.map((one) => one.name()), 'help'])
   const options = command.options.flatMap(({ long }) => long ?? [])
   if (typed === '-v' && options.includes('--version')) return '--version'
-  return typed.startsWith('--') ? nearest(typed, options) : undefined
+  return typed.startsWith('--') ? findClosestWord(typed, options) : undefined
 }
 
 /** Suggests command lines for the unknown command that `program` has just refused, such as `kill 42`. */
 function guessedLines(program: Command): readonly string[] {
-  const [parent, [typed = '', ...args]] = descend(program, program.args)
+  const [parent, [typed = '', ...args]] = resolveSubcommand(program, program.args)
   const { dataDir, profile } = program.opts<MeshOptions>()
   const mesh = [...(dataDir ? ['--data-dir', dataDir] : []), ...(profile ? ['--profile', profile] : [])]
   const found = withSubcommands(parent).flatMap((command) => {
@@ -129,7 +130,7 @@ function guessedLines(program: Command): readonly string[] {
     // A subcommand may have been typed without its parent, as in `quarantine attic`.
     const meant =
       command.name() === typed && fits ? args : guesses.find(([name]) => name === typed)?.[1](args)
-    const line = meant && commandLine([...wordsOf(command), ...mesh, ...meant])
+    const line = meant && commandLine([...commandWordsOf(command), ...mesh, ...meant])
     return line === undefined || command === parent ? [] : [{ line, isNear: command.parent === parent }]
   })
   const near = found.filter(({ isNear }) => isNear)

@@ -1,17 +1,17 @@
 /** A progress line for file transfers that updates in place. */
-import type { FilesMoved } from '../node/control/index.ts'
+import type { FileTransferProgress } from '../node/control/index.ts'
 import type { CliIo } from './io.ts'
-import { movedText } from './render/files.ts'
+import { formatTransferProgress } from './render/files.ts'
 import { cutText } from './render/text.ts'
 
 /** A transfer that ends within this time shows no progress line. */
 const QUIET_MS = 500
 const CLEAR = '\r\x1b[K'
 
-export class FilesLine {
+export class TransferProgressLine {
   private readonly io: CliIo
   private begun:
-    | { readonly way: FilesMoved['way']; readonly atMs: number; readonly bytes: number }
+    | { readonly way: FileTransferProgress['way']; readonly atMs: number; readonly bytes: number }
     | undefined
   private isShown = false
 
@@ -19,7 +19,7 @@ export class FilesLine {
     this.io = io
   }
 
-  async show(moved: FilesMoved, node: string | undefined): Promise<void> {
+  async show(moved: FileTransferProgress, node: string | undefined): Promise<void> {
     const { stderr } = this.io
     if (!stderr.isTerminal) return
     const now = this.io.now()
@@ -27,7 +27,7 @@ export class FilesLine {
     const passedMs = now - this.begun.atMs
     if (passedMs < QUIET_MS) return
     const bytesPerSecond = ((moved.bytes - this.begun.bytes) * 1000) / passedMs
-    await this.replace(movedText(moved, node, bytesPerSecond))
+    await this.replace(formatTransferProgress(moved, node, bytesPerSecond))
   }
 
   async replace(text: string): Promise<void> {

@@ -25,7 +25,10 @@ export interface FolderOptions {
 }
 
 /** @throws CodedError `input.invalid`, `files.whole_home` */
-export function folderOf(io: Pick<CliIo, 'cwd' | 'env'>, options: FolderOptions): Pick<RunRequest, 'folder'> {
+export function buildFolderRequest(
+  io: Pick<CliIo, 'cwd' | 'env'>,
+  options: FolderOptions,
+): Pick<RunRequest, 'folder'> {
   const { files = false, with: also = [], keep = [], delete: deletes = false } = options
   const { checkpoint, cwd, projectFolder, followEdits, sharedFolder } = options
   if (

@@ -15,24 +15,24 @@ const IN_ORDER = [
   '\r\n', // the next prompt has a line of its own
 ].join('')
 
-export interface HomeTerminal {
+export interface LocalTerminal {
   /** The streams that are on the terminal. */
   readonly streams: readonly (typeof STREAMS)[number][]
   readonly size: WindowSize
   onResized(handler: (size: WindowSize) => void): void
   /** Switches to raw mode, so that keys and output pass through immediately. */
-  pass(): Promise<PassedTerminal>
+  pass(): Promise<RawModeTerminal>
 }
 
 /** The local terminal while it is attached to a remote command. */
-export interface PassedTerminal {
+export interface RawModeTerminal {
   /** Keystrokes from `/dev/tty`, when standard input is a pipe or a file. */
   readonly keys?: AsyncIterable<Uint8Array>
   /** @param isCutOff whether the command ended without a chance to restore the terminal modes. */
   restore(isCutOff: boolean): void
 }
 
-export function homeTerminal(): HomeTerminal {
+export function createLocalTerminal(): LocalTerminal {
   const streams = STREAMS.filter((_, descriptor) => isatty(descriptor))
   const output = isatty(1) ? process.stdout : process.stderr
   const size = (): WindowSize => ({ columns: output.columns ?? 0, rows: output.rows ?? 0 })
@@ -46,7 +46,7 @@ export function homeTerminal(): HomeTerminal {
       const keyboard = isatty(0) ? undefined : openKeyboard()
       const restore =
         isatty(0) || keyboard !== undefined
-          ? (await import('../os/native/index.ts')).makeRaw(keyboard ?? 0)
+          ? (await import('../os/native/index.ts')).enableRawMode(keyboard ?? 0)
           : () => undefined
       return {
         ...(keyboard === undefined ? {} : { keys: new ReadStream(keyboard) }),

@@ -8,7 +8,7 @@ import { CodedError, describeFileError } from '../base/index.ts'
 import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
 import { hasBattery, ownArgumentBytes } from '../os/index.ts'
 import { exitCodeOfSignal } from './exit-code.ts'
-import { type HomeTerminal, homeTerminal } from './home-terminal.ts'
+import { createLocalTerminal, type LocalTerminal } from './home-terminal.ts'
 import type { PassedInput } from './passed-input.ts'
 import { hasUnreadInput, processInput } from './process-input.ts'
 
@@ -21,7 +21,7 @@ export interface CliIo {
   /** The raw command line of this process, with a NUL after each word. */
   commandLine(): Buffer | undefined
   readonly stdin: AsyncIterable<Uint8Array>
-  readonly terminal: HomeTerminal
+  readonly terminal: LocalTerminal
   /** See `processInput`. */
   passedInput(isTyped: boolean): Promise<PassedInput | undefined>
   /** Whether piped or redirected data is waiting on standard input. The data is not consumed. */
@@ -86,7 +86,7 @@ export function processIo(): ProcessIo {
     },
     hasUnreadInput,
     isStdinTerminal: isatty(0),
-    terminal: homeTerminal(),
+    terminal: createLocalTerminal(),
     passedInput: processInput,
     interfaces: ownInterfaces,
     hasBattery,

@@ -20,7 +20,7 @@ export async function isOlderNode(cli: Cli, than: '0.2' | '0.3' | '0.4'): Promis
 }
 
 /** @param since the version that introduced the options. @throws CodedError `control.older_node` */
-export async function refuseOlderNode(
+export async function checkNodeSupportsOptions(
   cli: Cli,
   newer: NewerOptions,
   since: '0.2' | '0.3' | '0.4' = '0.2',
@@ -32,12 +32,12 @@ export async function refuseOlderNode(
 }
 
 /** @throws CodedError `control.older_node` */
-export async function refuseForOlderNode(cli: Cli, request: Partial<RunRequest>): Promise<void> {
+export async function checkNodeSupportsRequest(cli: Cli, request: Partial<RunRequest>): Promise<void> {
   const used = findUsedOptions(cli.taskOptions, request)
   for (const version of ['0.2', '0.3', '0.4'] as const) {
     const flags = used
       .filter(({ since }) => since === version)
       .map((one) => [one.usedAs ?? `--${optionName(one)}`, true])
-    await refuseOlderNode(cli, Object.fromEntries(flags), version)
+    await checkNodeSupportsOptions(cli, Object.fromEntries(flags), version)
   }
 }

@@ -6,33 +6,34 @@ import {
   choiceKind,
   durationKind,
   eitherKind,
+  integerKind,
   mapKind,
+  parseValueOrThrow,
   sizeKind,
   textKind,
   timeKind,
   type ValueKind,
-  valueFrom,
-  wholeKind,
 } from '../base/values/index.ts'
 import { absolutePath, type CliIo } from './io.ts'
 
 /** Reads the text of `flag` as a value of `kind`. */
-export function optionOf<Value>(flag: string, kind: ValueKind<Value>): (text: string) => Value {
-  return (text) => valueFrom(kind, flag, text)
+export function createOptionParser<Value>(flag: string, kind: ValueKind<Value>): (text: string) => Value {
+  return (text) => parseValueOrThrow(kind, flag, text)
 }
 
-export const durationOption = (flag: string, maxMs: number) => optionOf(flag, durationKind({ maxMs }))
+export const durationOption = (flag: string, maxMs: number) =>
+  createOptionParser(flag, durationKind({ maxMs }))
 
 /** A time in the future, in milliseconds since 1970. */
 export const timeOption = (flag: string, io: CliIo) => (text: string) =>
-  valueFrom(timeKind({ now: io.now(), in: 'future' }), flag, text)
+  parseValueOrThrow(timeKind({ now: io.now(), in: 'future' }), flag, text)
 
 /** A duration from now on, or a time in the future. The result is in milliseconds since 1970. */
 export function deadlineOption(flag: string, maxMs: number, io: CliIo): (text: string) => number {
   return (text) => {
     const now = io.now()
     const span = mapKind(durationKind({ maxMs, takesClock: false }), (inMs) => now + inMs)
-    return valueFrom(eitherKind(span, timeKind({ now, in: 'future' })), flag, text)
+    return parseValueOrThrow(eitherKind(span, timeKind({ now, in: 'future' })), flag, text)
   }
 }
 
@@ -42,7 +43,7 @@ export function sinceOption(flag: string, maxMs: number, io: CliIo): (text: stri
     const now = io.now()
     const time = mapKind(timeKind({ now, in: 'past' }), (unixMs) => now - unixMs)
     // The tables show times as `3 min ago`, so this form is accepted too.
-    return valueFrom(
+    return parseValueOrThrow(
       eitherKind(durationKind({ maxMs, takesClock: false }), time),
       flag,
       text.replace(/\s+ago\s*$/i, ''),
@@ -52,7 +53,7 @@ export function sinceOption(flag: string, maxMs: number, io: CliIo): (text: stri
 
 const TAIL = eitherKind(
   mapKind(
-    wholeKind(0, LIMITS.tailLinesMax, `a number of lines, at most ${LIMITS.tailLinesMax}`),
+    integerKind(0, LIMITS.tailLinesMax, `a number of lines, at most ${LIMITS.tailLinesMax}`),
     (lines) => ({
       lines,
     }),
@@ -61,27 +62,31 @@ const TAIL = eitherKind(
 )
 
 /** `100` means lines, and `64KiB` means bytes. */
-export const tailOption: (text: string) => { lines: number } | { bytes: number } = optionOf('--tail', TAIL)
+export const tailOption: (text: string) => { lines: number } | { bytes: number } = createOptionParser(
+  '--tail',
+  TAIL,
+)
 
 /** The result carries its choices, so that the shell can complete them. */
 export const choiceOption = <Choice extends string>(flag: string, choices: readonly Choice[]) =>
-  Object.assign(optionOf(flag, choiceKind(choices)), { choices })
+  Object.assign(createOptionParser(flag, choiceKind(choices)), { choices })
 
 /** Collects the values of an option that can be repeated, and keeps the choices of `read`. */
-export const repeated = <Value>(read: (text: string) => Value) =>
+export const repeatableOption = <Value>(read: (text: string) => Value) =>
   Object.assign((text: string, before: readonly Value[] = []): readonly Value[] => [...before, read(text)], {
     ...read,
   })
 
-export const numberOption = (flag: string, max: number, min = 0) => optionOf(flag, wholeKind(min, max))
+export const numberOption = (flag: string, max: number, min = 0) =>
+  createOptionParser(flag, integerKind(min, max))
 
 /** The reason for an order. */
-export const reasonOption = optionOf(
+export const reasonOption = createOptionParser(
   '--reason',
   textKind(`1 to ${LIMITS.orderReasonCharsMax} characters`, LIMITS.orderReasonCharsMax),
 )
 
-export const kindOption = repeated(choiceOption('--kind', Object.keys(EVENT_KINDS) as EventKind[]))
+export const kindOption = repeatableOption(choiceOption('--kind', Object.keys(EVENT_KINDS) as EventKind[]))
 
 /** Collects the variables of several `--env` options of a schedule. The last value of a name counts. */
 export function envOption(

@@ -2,13 +2,13 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { commandLine } from '../base/index.ts'
-import { runningProgram } from './service/program.ts'
+import { findRelaunchCommand } from './service/program.ts'
 
 /**
  * Call this before the node starts, because its commands inherit `env`.
  * @returns a function that writes the wrapper script, to be called once the node has accepted the data directory.
  */
-export function addOwnCommand(dataDir: string, env: NodeJS.ProcessEnv): () => void {
+export function addPopuliToPath(dataDir: string, env: NodeJS.ProcessEnv): () => void {
   const path = env['PATH'] ?? '/bin:/usr/bin'
   const folder = join(dataDir, 'bin')
   const isFound = path.split(delimiter).some((one) => one !== folder && existsSync(join(one, 'populi')))
@@ -17,7 +17,7 @@ export function addOwnCommand(dataDir: string, env: NodeJS.ProcessEnv): () => vo
   return () => {
     try {
       mkdirSync(folder, { recursive: true, mode: 0o700 })
-      const script = `#!/bin/sh\nexec ${commandLine(runningProgram().argv)} "$@"\n`
+      const script = `#!/bin/sh\nexec ${commandLine(findRelaunchCommand().argv)} "$@"\n`
       writeFileSync(join(folder, 'populi'), script, { mode: 0o700 })
     } catch {
       // The node must start even on a full disk. Only tasks that call `populi` fail then.

@@ -4,7 +4,7 @@
  */
 
 import { assert, LIMITS } from '../base/index.ts'
-import type { WaitingInput } from '../os/index.ts'
+import type { PeekableInput } from '../os/index.ts'
 
 /** The longest interval between polls of an empty pipe. A blocking read in a thread would keep this process from exiting. */
 const POLL_MS_MAX = 50
@@ -23,7 +23,7 @@ export const streamedInput = (pieces: AsyncIterable<Uint8Array>): PassedInput =>
 })
 
 interface Parts {
-  readonly waiting: WaitingInput
+  readonly waiting: PeekableInput
   /** The input after the part that was peeked at. */
   readonly rest: () => AsyncIterable<Uint8Array>
   readonly pause: (ms: number) => Promise<void>

@@ -6,7 +6,7 @@ import type { Cli } from './command.ts'
 const MENTION = /(?<=^|[\s"'=,:<>(])@([\w-]+)(?![\w.-])/g
 
 /** @param schedule the name of the schedule in `mesh.toml` that contains the command, if any. */
-export async function sayUnreplaced(
+export async function warnAboutUnreplacedPaths(
   cli: Cli,
   { argv, env, demand }: Pick<RunRequest, 'argv' | 'env' | 'demand'>,
   schedule?: string,

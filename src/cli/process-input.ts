@@ -3,7 +3,7 @@
 import { fstatSync, type Stats, statSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isatty } from 'node:tty'
-import { openWaitingInput } from '../os/index.ts'
+import { openPeekableInput } from '../os/index.ts'
 import { type PassedInput, PeekedInput, streamedInput } from './passed-input.ts'
 
 const STDIN = 0
@@ -20,13 +20,13 @@ export async function processInput(isTyped: boolean): Promise<PassedInput | unde
   const stat = statOf(STDIN)
   if (stat === undefined || stat.isDirectory() || isNullDevice(stat)) return undefined
   if (isatty(STDIN)) return isTyped ? streamedInput(process.stdin) : undefined
-  const waiting = await openWaitingInput(STDIN)
+  const waiting = await openPeekableInput(STDIN)
   if (waiting === undefined) return streamedInput(process.stdin)
   return new PeekedInput({ waiting, rest: () => process.stdin, pause })
 }
 
 export async function hasUnreadInput(): Promise<boolean> {
-  const waiting = statOf(STDIN) && (await openWaitingInput(STDIN))
+  const waiting = statOf(STDIN) && (await openPeekableInput(STDIN))
   return (waiting?.peek(1)?.length ?? 0) > 0
 }
 

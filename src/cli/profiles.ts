@@ -2,7 +2,7 @@
 import { lstatSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { CodedError } from '../base/index.ts'
-import { Refused, valueFrom, wordKind } from '../base/values/index.ts'
+import { parseValueOrThrow, Refused, wordKind } from '../base/values/index.ts'
 import type { CliIo } from './io.ts'
 import { dataDirectory, usualDataDirectory } from './options.ts'
 
@@ -31,7 +31,10 @@ const profilesFolder = (io: CliIo): string => `${usualDataDirectory(io)}-profile
 export const devDataDirectory = (project: string): string => join(project, '.populi', DEV_PROFILE)
 
 /** Command-line options override environment variables. @throws CodedError `input.invalid`, `profile.no_dev` */
-export function chosenMesh(typed: MeshOptions, io: CliIo): MeshOptions & { readonly dataDir: string } {
+export function resolveMeshOptions(
+  typed: MeshOptions,
+  io: CliIo,
+): MeshOptions & { readonly dataDir: string } {
   const isTyped = Boolean(typed.dataDir) || typed.profile !== undefined
   const set = { dataDir: io.env['POPULI_DATA_DIR'], profile: io.env['POPULI_PROFILE'] || undefined }
   const { dataDir, profile: name } = isTyped ? typed : set
@@ -39,7 +42,7 @@ export function chosenMesh(typed: MeshOptions, io: CliIo): MeshOptions & { reado
   const [field, other] = isTyped ? ['--profile', '--data-dir'] : ['POPULI_PROFILE', 'POPULI_DATA_DIR']
   if (dataDir)
     throw new CodedError('input.invalid', { field, got: name, accepts: `either ${field} or ${other}` })
-  const profile = valueFrom(NAME, field, name)
+  const profile = parseValueOrThrow(NAME, field, name)
   const found = folderOf(profile, io)
   if (found === undefined) throw new CodedError('profile.no_dev', { folder: io.cwd })
   return { profile, dataDir: found }

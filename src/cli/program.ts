@@ -5,13 +5,13 @@ import { flushCompileCache } from 'node:module'
 import { FEATURES } from '../features/index.ts'
 import { connect } from '../node/control/index.ts'
 import { main } from './cli.ts'
-import { collectAtRest } from './collect-at-rest.ts'
+import { collectGarbageWhenIdle } from './collect-at-rest.ts'
 import type { CliDeps } from './deps.ts'
-import { boundLog, startDetached } from './detached-node.ts'
+import { startDetached, startLogRotation } from './detached-node.ts'
 import { processIo } from './io.ts'
-import { addOwnCommand } from './own-command.ts'
-import { supervised } from './service/supervised.ts'
-import { serviceOfThisMachine } from './service/this-machine.ts'
+import { addPopuliToPath } from './own-command.ts'
+import { startSupervisedNode } from './service/supervised.ts'
+import { createServiceManager } from './service/this-machine.ts'
 
 /** Warm-up time, after which a node has run most of its code once. */
 const SETTLED_MS = 10_000
@@ -31,34 +31,35 @@ const deps: CliDeps = {
   ).version,
   init: async (options) => (await loadNode()).initNode(options, FEATURES),
   join: async (options) => (await loadNode()).joinNode(options, FEATURES),
-  inviteForWords: async (options) => (await loadNode()).inviteForWords(options, FEATURES),
+  inviteForWords: async (options) => (await loadNode()).exchangeWordsForInvite(options, FEATURES),
   start: async (options) => {
     const { startNode } = await loadNode()
-    boundLog(options.dataDir)
-    const writeOwnCommand = addOwnCommand(options.dataDir, process.env)
-    const node = await supervised(() => startNode({ ...options, features: FEATURES }), process.env)
+    startLogRotation(options.dataDir)
+    const writeOwnCommand = addPopuliToPath(options.dataDir, process.env)
+    const node = await startSupervisedNode(() => startNode({ ...options, features: FEATURES }), process.env)
     writeOwnCommand()
-    collectAtRest()
+    collectGarbageWhenIdle()
     // Flush the compile cache early: Node.js writes it only on exit, and the node may be killed.
     setTimeout(settle, SETTLED_MS).unref()
     return node
   },
-  lendAtRest: async (options) => (await loadNode()).lendAtRest(options, FEATURES),
-  switchAtRest: async (...asked) => (await loadNode()).switchAtRest(...asked, FEATURES),
+  lendAtRest: async (options) => (await loadNode()).lendWhileStopped(options, FEATURES),
+  switchAtRest: async (...asked) => (await loadNode()).switchWhileStopped(...asked, FEATURES),
   checkStore: async (dataDir) => (await loadNode()).checkStore(dataDir),
-  machineAtRest: async (dataDir) => (await loadNode()).machineAtRest(dataDir),
+  machineAtRest: async (dataDir) => (await loadNode()).readStoppedNodeInfo(dataDir),
   archiveDataDir: async (dataDir) => (await loadNode()).archiveDataDir(dataDir),
-  isInUse: async (dataDir) => (await loadNode()).isInUse(dataDir),
+  isInUse: async (dataDir) => (await loadNode()).isStoreInUse(dataDir),
   readMembership: async (dataDir) => (await loadIdentity()).readMembership(dataDir),
   checkOwnInvite: async (dataDir, invite) => {
-    const { proxy } = (await import('../node/config/index.ts')).configAtRest(dataDir, FEATURES)
+    const { proxy } = (await import('../node/config/index.ts')).loadOfflineConfig(dataDir, FEATURES)
     return (await loadIdentity()).checkOwnInvite(dataDir, invite, proxy)
   },
-  keepSettings: async (dataDir, settings) => (await loadNode()).keepSettings(dataDir, settings, FEATURES),
+  keepSettings: async (dataDir, settings) =>
+    (await loadNode()).saveSettingsFromFlags(dataDir, settings, FEATURES),
   startDetached,
   rejoinStore: async (dataDir, options) => (await loadNode()).rejoinStore(dataDir, options),
   connect,
-  service: serviceOfThisMachine(FEATURES),
+  service: createServiceManager(FEATURES),
 }
 
 // All output was written before `main` returned, so the process can end at once, even if a second Ctrl-C left work behind.

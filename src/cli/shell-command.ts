@@ -17,7 +17,7 @@ export const needsShell = ([program = '', ...rest]: readonly string[]): boolean 
   FOR_SHELLS.test(program) || (rest.length === 0 && SURELY_A_LINE.test(program))
 
 /** Such as `sh -c 'ls | wc'`. */
-export function inShell([program = '', ...rest]: readonly string[]): string {
+export function wrapInShell([program = '', ...rest]: readonly string[]): string {
   const line = [program, ...(rest.length === 0 ? [] : [commandLine(rest)])].join(' ')
   return commandLine(['sh', '-c', line])
 }

@@ -13,9 +13,9 @@ import {
 } from '../node/task-options/index.ts'
 import type { ArrayOptions } from './array-options.ts'
 import type { Cli } from './command.ts'
-import { type FolderOptions, folderOf } from './folder-options.ts'
+import { buildFolderRequest, type FolderOptions } from './folder-options.ts'
 import { absolutePath, type CliIo } from './io.ts'
-import { choiceOption, deadlineOption, optionOf, repeated } from './options.ts'
+import { choiceOption, createOptionParser, deadlineOption, repeatableOption } from './options.ts'
 import { plainVariables, type VariableOptions } from './variable-options.ts'
 
 /** The parsed flags. Only those that the command line itself reads are listed. */
@@ -37,8 +37,8 @@ export function buildFlag(option: TaskOption): Option {
   if (option.parse) return flag.argParser(option.parse)
   const parse: ((text: string) => unknown) | undefined = choices
     ? choiceOption(name, choices)
-    : kind && optionOf(name, kind)
-  if (isList) return flag.argParser(repeated(parse ?? String))
+    : kind && createOptionParser(name, kind)
+  if (isList) return flag.argParser(repeatableOption(parse ?? String))
   return parse ? flag.argParser(parse) : flag
 }
 
@@ -85,7 +85,7 @@ export function buildRequest(
         ? undefined
         : unixMs(deadlineOption('--deadline', LIMITS.commandTimeoutMsMax, io)(deadline)),
     traceparent: traceparentOf(io),
-    ...folderOf(io, options),
+    ...buildFolderRequest(io, options),
   }
   for (const option of taskOptions.filter(({ isDerived }) => !isDerived)) {
     const flag = new Option(option.flag)
@@ -113,7 +113,7 @@ function traceparentOf({ env }: CliIo): string | undefined {
 }
 
 /** The options that the short help of `run` and `submit` shows. */
-export const USUAL_OPTIONS = [
+export const SHORT_HELP_OPTIONS = [
   '--on',
   '--gpus',
   '--min-vram',

@@ -4,10 +4,10 @@ import type { LogEvent, RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 import { RunSession } from './commands/run-session.ts'
 import { exitCodeOf } from './exit-code.ts'
-import type { PassedTerminal } from './home-terminal.ts'
+import type { RawModeTerminal } from './home-terminal.ts'
 import { type PassedInput, streamedInput } from './passed-input.ts'
-import { endOf } from './render/task.ts'
-import { type Escape, KeptKeys, typedKeys } from './typed-keys.ts'
+import { formatTaskEndClause } from './render/task.ts'
+import { type Escape, interceptEscapeKeys, KeystrokeBuffer } from './typed-keys.ts'
 
 type Asked = Omit<RunRequest, 'cwd' | 'timeoutMs'> & Partial<Pick<RunRequest, 'cwd' | 'timeoutMs'>>
 
@@ -88,7 +88,7 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
       const result = await client.wait(task, left.signal)
       window.close(result.exitCode === undefined)
       if (result.exitCode === undefined || result.mayBeRunning === true)
-        await cli.say(`populi: task ${endOf(result)}\n`)
+        await cli.say(`populi: task ${formatTaskEndClause(result)}\n`)
       return exitCodeOf(result)
     } catch (thrown) {
       if (left.signal.aborted) {
@@ -109,14 +109,14 @@ async function tellOpen(cli: Cli, task: TaskId): Promise<number> {
 
 /** The local terminal while it is attached to a remote command. */
 class Window {
-  readonly keys: KeptKeys | undefined
+  readonly keys: KeystrokeBuffer | undefined
   /** Standard input that does not come from the terminal. */
   readonly input: PassedInput | undefined
   readonly escaped: Promise<Escape>
   isLeftOpen = false
-  private terminal: PassedTerminal | undefined
+  private terminal: RawModeTerminal | undefined
 
-  private constructor(given: PassedInput | undefined, isTyped: boolean, terminal: PassedTerminal) {
+  private constructor(given: PassedInput | undefined, isTyped: boolean, terminal: RawModeTerminal) {
     const { promise, resolve } = Promise.withResolvers<Escape>()
     this.escaped = promise
     this.terminal = terminal
@@ -125,7 +125,7 @@ class Window {
       resolve(how)
     }
     const typed = isTyped ? given?.pieces : terminal.keys
-    this.keys = typed && new KeptKeys(typedKeys(typed, leave))
+    this.keys = typed && new KeystrokeBuffer(interceptEscapeKeys(typed, leave))
     this.input = isTyped ? undefined : (given ?? streamedInput(nothing()))
   }
 

@@ -7,7 +7,7 @@ const [TILDE, DOT, D, LF, CR] = Buffer.from('~.d\n\r')
 
 export type Escape = 'end' | 'leave-open'
 
-export async function* typedKeys(
+export async function* interceptEscapeKeys(
   pieces: AsyncIterable<Uint8Array>,
   leave: (how: Escape) => void,
 ): AsyncGenerator<Uint8Array> {
@@ -29,7 +29,7 @@ export async function* typedKeys(
 }
 
 /** Buffers keystrokes across reconnections to the node. Each keystroke goes to the most recent reader. */
-export class KeptKeys implements AsyncIterable<Uint8Array> {
+export class KeystrokeBuffer implements AsyncIterable<Uint8Array> {
   private readonly pieces: AsyncIterator<Uint8Array>
   /** A keyboard read that the most recent reader has not consumed yet. */
   private next: Promise<IteratorResult<Uint8Array>> | undefined

@@ -14,7 +14,7 @@ const ERASES_ALL = '\x15'
  * @param severalLines builds the error for a multi-line paste. Without it, only the first line is used.
  * @throws CodedError `operation.cancelled`
  */
-export async function askUnseen(
+export async function promptWithoutEcho(
   cli: Cli,
   questions: readonly string[],
   charsMax: number,

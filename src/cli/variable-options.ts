@@ -8,7 +8,7 @@ import { parseSecretName } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { parseEnvFile } from './env-file.ts'
 import { absolutePath, type CliIo } from './io.ts'
-import { repeated } from './options.ts'
+import { repeatableOption } from './options.ts'
 import { printable } from './render/text.ts'
 
 interface Layer {
@@ -41,7 +41,7 @@ export function addRetryVariableOptions(command: Command): Command {
     .option(
       '--env-file <file>',
       'take the secrets of the task from this file; can be repeated',
-      repeated((path) => path),
+      repeatableOption((path) => path),
     )
 }
 
@@ -83,7 +83,7 @@ export async function withVariables<Request extends Pick<RunRequest, 'folder'>>(
  * The secret values for `populi retry`: from the command line, or else from the task's original sources.
  * @throws as `variablesOf`, and CodedError `input.invalid`
  */
-export async function secretsAgain(
+export async function collectRetrySecrets(
   cli: Cli,
   taskId: TaskId,
   options: VariableOptions,

@@ -19,7 +19,7 @@ export function fromBase64url(text: string): Uint8Array | undefined {
 }
 
 /** A field that is text in JSON and bytes in the program, of `bytesMin` to `bytesMax` bytes. */
-export function bytesText(bytesMin: number, bytesMax = bytesMin) {
+export function base64urlBytesSchema(bytesMin: number, bytesMax = bytesMin) {
   const text = z.string().max(Math.ceil((bytesMax * 4) / 3))
   const bytes = bytesSchema.refine(
     (value) => value.length >= bytesMin && value.length <= bytesMax,

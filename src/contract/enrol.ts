@@ -13,7 +13,7 @@ import {
   type ScopeId,
   scopeId,
 } from '../base/index.ts'
-import { bytesText } from './bytes-text.ts'
+import { base64urlBytesSchema } from './bytes-text.ts'
 
 const INVITE_ID = /^[a-z2-7]{26}$/
 const MULTIADDR = /^\/[\x21-\x7e]+$/
@@ -43,13 +43,13 @@ export const enrolRequestSchema = z.object({
   /** The node id that the joining machine requests. */
   nodeId: id<NodeId>(nodeId, 'expected a node id'),
   /** Makes both the request and the encryption key of its response unique. */
-  nonce: bytesText(32),
+  nonce: base64urlBytesSchema(32),
   /** Multiaddrs on which the joining machine will listen. May be empty. */
   addresses: z.array(z.string().max(LIMITS.addressBytesMax).regex(MULTIADDR)).max(LIMITS.addressesMax),
   /** HMAC-SHA256 of all fields above with the key of the invite. It proves that the machine knows the secret. */
-  proof: bytesText(32),
+  proof: base64urlBytesSchema(32),
   /** Ed25519 signature of the same fields with the peer key. It proves that the machine holds this key. */
-  keyProof: bytesText(64),
+  keyProof: base64urlBytesSchema(64),
   /** Features that the joining machine supports. Version 0.1 sends none, and its proofs do not cover them. */
   features: z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.featuresMax).optional(),
 })
@@ -58,8 +58,8 @@ export type EnrolRequest = z.output<typeof enrolRequestSchema>
 export const enrolAnswerSchema = z.object({
   version: z.literal(1),
   /** Not secret. The joining machine compares its fingerprint with the one in the invite. */
-  rootPublicKey: bytesText(32),
+  rootPublicKey: base64urlBytesSchema(32),
   /** Credential and roster, signed with the root key and encrypted for the holder of the invite. */
-  sealed: bytesText(1, LIMITS.enrolAnswerBytesMax),
+  sealed: base64urlBytesSchema(1, LIMITS.enrolAnswerBytesMax),
 })
 export type EnrolAnswer = z.output<typeof enrolAnswerSchema>

@@ -22,7 +22,7 @@ interface FoundInvite {
 }
 
 /** All invites in the text, in their order. */
-export function invitesIn(text: string): readonly FoundInvite[] {
+export function findInvitesInText(text: string): readonly FoundInvite[] {
   const unbroken = text.replace(MARKS, '')
   return Array.from(unbroken.matchAll(BEGIN), ({ index, 0: begin }) => {
     const tail = unbroken.slice(index + begin.length)

@@ -267,7 +267,7 @@ export const LEGACY_ROUTES = {
 } as const satisfies Readonly<Record<string, LegacyRoute>>
 
 /** Sent as a header of every answer. The old server sent the same list. */
-export const FEATURES = [
+export const LEGACY_FEATURES_HEADER = [
   'mesh-auth-v1',
   'a2a-observe-v1',
   'quarantine-v1',

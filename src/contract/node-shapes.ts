@@ -1,17 +1,17 @@
 /** `NodeRecord` of the legacy HTTP interface and its parts. The fields have the order in which the old server writes them. */
 import {
   defaulted,
-  filled,
+  enumShape,
   flag,
   float,
   list,
   nullable,
   object,
+  omittedIfEmpty,
   optional,
   required,
   text,
   unsigned,
-  word,
 } from './shape.ts'
 
 const count = unsigned(32)
@@ -31,7 +31,7 @@ const capabilities = object('TaskCapabilityHints', {
   cpu_cores: optional(count),
   arch: optional(text),
   hostname: optional(text),
-  labels: filled(list(text)),
+  labels: omittedIfEmpty(list(text)),
   min_cpu_cores: optional(count),
   prefer_gpu_compute: off,
   routing_tier: optional(text),
@@ -40,7 +40,14 @@ const capabilities = object('TaskCapabilityHints', {
 })
 
 /** Spelt as the legacy server writes them. The legacy CLI spells `train_q_lo_r_a` differently. */
-const taskKind = word('text_infer', 'image_gen', 'speech_transcribe', 'train_q_lo_r_a', 'embed', 'vox_script')
+const taskKind = enumShape(
+  'text_infer',
+  'image_gen',
+  'speech_transcribe',
+  'train_q_lo_r_a',
+  'embed',
+  'vox_script',
+)
 
 const advertisedModel = object('ModelAdvertisement', {
   model_id: required(text),
@@ -51,10 +58,10 @@ const advertisedModel = object('ModelAdvertisement', {
 })
 
 const redundancy = object('RedundancyPolicy', {
-  mode: required(word('none', 'race', 'majority', 'adaptive')),
+  mode: required(enumShape('none', 'race', 'majority', 'adaptive')),
   min_replicas: required(count),
   max_replicas: required(count),
-  skip_above: optional(word('unknown', 'attested', 'reputable', 'vetted', 'internal')),
+  skip_above: optional(enumShape('unknown', 'attested', 'reputable', 'vetted', 'internal')),
   determinism_proof_blake3_hex: optional(text),
 })
 

@@ -68,7 +68,7 @@ export const patternText = (pattern: string, maxLength?: number): Shape<string> 
 export const flag: Shape<boolean> = { kind: 'flag' }
 export const float: Shape<number> = { kind: 'float' }
 export const unsigned = (bits: 8 | 32 | 64): Shape<number> => ({ kind: 'unsigned', bits })
-export const word = (...words: readonly string[]): Shape<string> => ({ kind: 'word', words })
+export const enumShape = (...words: readonly string[]): Shape<string> => ({ kind: 'word', words })
 export const list = <Value>(of: Shape<Value>): Shape<readonly Value[]> => ({ kind: 'list', of })
 /** An object with a count for each name. It is only written, never read. */
 export const counts: Shape<Readonly<Record<string, number>>> = { kind: 'counts' }
@@ -87,7 +87,7 @@ export const optional = <Value>(shape: Shape<Value>, doc?: string): Field<Value,
   field('optional', shape, doc)
 export const nullable = <Value>(shape: Shape<Value>, doc?: string): Field<Value, 'nullable'> =>
   field('nullable', shape, doc)
-export const filled = <Value>(shape: Shape<Value>, doc?: string): Field<Value, 'filled'> =>
+export const omittedIfEmpty = <Value>(shape: Shape<Value>, doc?: string): Field<Value, 'filled'> =>
   field('filled', shape, doc)
 export const defaulted = <Value>(
   shape: Shape<Value>,

@@ -16,13 +16,13 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { type ExecutionId, MiB } from '../base/index.ts'
-import { controlGroupOf, GROUPS_FOLDER } from '../os/index.ts'
+import { CGROUPS_FOLDER, controlGroupOf } from '../os/index.ts'
 import type { CommandLimits, MemoryShortage } from './execution.ts'
 
 /** The kernel's default period for the CPU quota in `cpu.max`. */
 const PERIOD_MICROS = 100_000
 
-export class CommandGroup {
+export class CommandCgroup {
   private readonly folder: string
 
   /** Does not create the cgroup. A cgroup that does not exist counts as empty. */
@@ -53,7 +53,7 @@ export class CommandGroup {
   }
 
   holds(pid: number): boolean {
-    return `${GROUPS_FOLDER}${controlGroupOf(pid) ?? ''}/`.startsWith(`${this.folder}/`)
+    return `${CGROUPS_FOLDER}${controlGroupOf(pid) ?? ''}/`.startsWith(`${this.folder}/`)
   }
 
   /** The kernel also counts processes that `hidepid` hides from this account. */

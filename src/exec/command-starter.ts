@@ -59,7 +59,7 @@ export interface StartedCommand {
 export type CommandStarter = (program: ProgramStart) => StartedCommand
 
 /** @param warn called on a fallback to Node's `spawn`, with a description of the limitations. */
-export function openStarter(
+export function createCommandStarter(
   warn: (message: string) => void,
   openLibrary = (): CLibrary => new CLibrary(),
 ): CommandStarter {

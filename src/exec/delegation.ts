@@ -11,7 +11,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { LIMITS, type LimitBlocker, type Logger } from '../base/index.ts'
-import { controlGroupOf, GROUPS_FOLDER } from '../os/index.ts'
+import { CGROUPS_FOLDER, controlGroupOf } from '../os/index.ts'
 
 export interface Delegation {
   /** The folder of the delegated group; `undefined` when there is none. */
@@ -22,14 +22,14 @@ export interface Delegation {
 export const NO_DELEGATION: Delegation = { folder: undefined, blockers: ['limits_need_service'] }
 
 /** The system access that `claimDelegation` needs. Tests substitute a fake. */
-export interface GroupHost {
+export interface CgroupHost {
   readonly groupsFolder: string
   ownGroup(): string | undefined
   systemctl(args: readonly string[]): Promise<string>
 }
 
-const THIS_MACHINE: GroupHost = {
-  groupsFolder: GROUPS_FOLDER,
+const THIS_MACHINE: CgroupHost = {
+  groupsFolder: CGROUPS_FOLDER,
   ownGroup: () => controlGroupOf(process.pid),
   systemctl: async (args) =>
     (await promisify(execFile)('systemctl', args, { timeout: LIMITS.delegationAnswerMsMax })).stdout,
@@ -38,7 +38,7 @@ const THIS_MACHINE: GroupHost = {
 const CONTROLLERS = ['memory', 'cpu'] as const
 
 /** Call this before the node starts other processes. Never rejects, because a node can work without resource limits. */
-export async function claimDelegation(logger: Logger, host: GroupHost = THIS_MACHINE): Promise<Delegation> {
+export async function claimDelegation(logger: Logger, host: CgroupHost = THIS_MACHINE): Promise<Delegation> {
   if (!existsSync(join(host.groupsFolder, 'cgroup.controllers')))
     return { folder: undefined, blockers: ['limits_need_cgroup_v2'] }
   try {
@@ -58,7 +58,7 @@ export async function claimDelegation(logger: Logger, host: GroupHost = THIS_MAC
  * Asks systemd, because write access does not prove delegation: root can write to every cgroup, and a user to those of all their units.
  * The node must also be the unit's main process; otherwise the cgroup belongs to the program that started it.
  */
-async function isDelegated(group: string, host: GroupHost): Promise<boolean> {
+async function isDelegated(group: string, host: CgroupHost): Promise<boolean> {
   if (!group.endsWith('.service')) return false
   const manager = /\/user@\d+\.service\//.test(group) ? '--user' : '--system'
   const question = [manager, 'show', '--property=Delegate,MainPID,ControlGroup', '--', basename(group)]

@@ -80,7 +80,7 @@ export interface CommandLimits {
 export type MemoryShortage = 'limit' | 'machine'
 
 /** A command that has started and reads its input. */
-export interface StartedReader {
+export interface CommandInputSink {
   /** Writes the next chunk to the command's stdin. `undefined` signals EOF. */
   give(piece: Uint8Array | undefined): void
   /** Sends keystrokes to the command's terminal, when its stdin is not that terminal. */
@@ -91,7 +91,7 @@ export interface StartedReader {
 
 /** Provides the standard input of a command. */
 export interface InputSource {
-  opened(command: StartedReader): void
+  opened(command: CommandInputSink): void
   /** Reports the total bytes that the command has read. The final total is reported before the execution ends. */
   read(bytes: number): void
 }

@@ -3,14 +3,14 @@ import { dirname, join, resolve } from 'node:path'
 import { SystemCallError } from '../os/native/index.ts'
 
 /** The search path of the C library when `PATH` is not set. */
-export const USUAL_PATH = '/bin:/usr/bin'
+export const DEFAULT_SEARCH_PATH = '/bin:/usr/bin'
 
 /**
  * Finds the file of a program as execvp(3) does, from the command's own directory and with its own `PATH`.
  *
  * @throws SystemCallError when there is no such file, or none that may be executed.
  */
-export function findProgram(name: string, path = USUAL_PATH, cwd = '.'): string {
+export function findProgram(name: string, path = DEFAULT_SEARCH_PATH, cwd = '.'): string {
   if (name.includes('/')) return name
   let isThere = false
   for (const folder of path.split(':')) {
@@ -23,7 +23,7 @@ export function findProgram(name: string, path = USUAL_PATH, cwd = '.'): string 
 }
 
 /** The folders that `findProgram` searches, for error messages. */
-export function placeOf(name: string, path = USUAL_PATH, cwd = '.'): string {
+export function describeSearchPath(name: string, path = DEFAULT_SEARCH_PATH, cwd = '.'): string {
   return name.includes('/') ? dirname(resolve(cwd, name)) : path
 }
 

@@ -2,12 +2,12 @@ import type { Readable, Writable } from 'node:stream'
 import type { z } from 'zod'
 import {
   CodedError,
-  conform,
-  countPassingBytes,
-  decodeSharing,
-  encodeSharing,
+  countStreamedBytes,
+  decodeZeroCopy,
+  encodeZeroCopy,
   LIMITS,
   toCodedError,
+  validateDecoded,
 } from '../base/index.ts'
 
 /** A frame on a pipe: 4 bytes of length, big-endian, then the CBOR of one message. */
@@ -47,17 +47,17 @@ export function frameOf(message: object): Uint8Array {
 }
 
 function partsOf(message: object): readonly Uint8Array[] {
-  const body = encodeSharing(message)
+  const body = encodeZeroCopy(message)
   const bytes = body.reduce((sum, { length }) => sum + length, 0)
   if (bytes > LIMITS.execFrameBytesMax) throw tooLarge(bytes)
   const header = Buffer.allocUnsafe(HEADER_BYTES)
   header.writeUInt32BE(bytes)
-  countPassingBytes('out', bytes)
+  countStreamedBytes('out', bytes)
   return [header, ...body]
 }
 
 /** Splits a stream of bytes into the frames that `frameOf` made. */
-export function framesIn(onFrame: (frame: Uint8Array) => void): (piece: Buffer) => void {
+export function createFrameSplitter(onFrame: (frame: Uint8Array) => void): (piece: Buffer) => void {
   const frames = new FrameSplitter()
   return (piece) => frames.push(piece, onFrame)
 }
@@ -79,7 +79,7 @@ export function readFrames<Schema extends z.ZodType>(
     const messages: z.output<Schema>[] = []
     let error: CodedError | undefined
     try {
-      frames.push(piece, (frame) => messages.push(conform(schema, decodeSharing(frame, WHAT), WHAT)))
+      frames.push(piece, (frame) => messages.push(validateDecoded(schema, decodeZeroCopy(frame, WHAT), WHAT)))
     } catch (thrown) {
       malformed = true
       error = toCodedError(thrown)
@@ -96,7 +96,7 @@ class FrameSplitter {
   private wanted = HEADER_BYTES
 
   push(piece: Buffer, onFrame: (frame: Buffer) => void): void {
-    countPassingBytes('in', piece.length)
+    countStreamedBytes('in', piece.length)
     this.pieces.push(piece)
     this.length += piece.length
     if (this.length < this.wanted) return

@@ -19,12 +19,12 @@ import { type BootMs, bootMs, type Clock, LIMITS } from '../base/index.ts'
 import {
   commandLineOf,
   isAlive,
-  isProtected,
-  lowerSession,
+  isSignalForbidden,
   type ProcessIdentity,
   type ProcessInfo,
   readStatus,
   sendSignal,
+  setSessionNice,
 } from '../os/index.ts'
 import type { CommandContainers } from './containers/guardian-side.ts'
 import type { ExecutionDeadline, LeftProcess } from './execution.ts'
@@ -133,7 +133,7 @@ export class GuardedExecution {
       this.containers.stopStarted()
     const { nice } = this.command
     if (nice !== undefined && this.cause === undefined)
-      this.isSessionLowered ||= lowerSession(this.leader.pid, nice)
+      this.isSessionLowered ||= setSessionNice(this.leader.pid, nice)
     this.output.poll()
     this.inputPump?.poll()
   }
@@ -230,7 +230,7 @@ export class GuardedExecution {
     const processes = [...this.search.members]
     const remaining = (quiet ? [] : this.remaining)
       .slice(0, LIMITS.leftProcessesMax)
-      .map(({ pid }) => ({ pid, command: commandLineOf(pid), isProtected: isProtected(pid) }))
+      .map(({ pid }) => ({ pid, command: commandLineOf(pid), isProtected: isSignalForbidden(pid) }))
     const left = this.left.filter(({ pid }) => !remaining.some((other) => other.pid === pid))
     return {
       kind: 'ended',

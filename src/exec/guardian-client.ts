@@ -16,7 +16,7 @@ import type { Execution, ExecutionSpec, FedExecution, OutputReader } from './exe
 import { GuardianProcess } from './guardian-process.ts'
 import { ExecutionJournal } from './journal.ts'
 import { endLeftovers, type Leftover, type LeftoversInit } from './leftovers.ts'
-import { ownerOf } from './markers.ts'
+import { computeOwnerId } from './markers.ts'
 import { NodeGuard } from './node-guard.ts'
 import { type ProcessOwner, processOwner } from './process-owner.ts'
 import { executionIdSchema, type GuardianCommand, type GuardianEvent } from './protocol.ts'
@@ -78,7 +78,7 @@ export class GuardianClient {
     this.leftoversInit = {
       journal,
       directory: this.directory,
-      owner: ownerOf(this.directory),
+      owner: computeOwnerId(this.directory),
       logger,
       delegated,
     }

@@ -11,7 +11,7 @@ import { Socket } from 'node:net'
 import { present, SystemClock } from '../base/index.ts'
 import { readProcess } from '../os/index.ts'
 import { CLibrary, OwnProcess } from '../os/native/index.ts'
-import { openStarter } from './command-starter.ts'
+import { createCommandStarter } from './command-starter.ts'
 import { FrameWriter, readFrames } from './frames.ts'
 import { Guardian } from './guardian.ts'
 import { ExecutionJournal } from './journal.ts'
@@ -36,7 +36,7 @@ const guardian = new Guardian({
   // If the node has already died, the parent is another process that adopts orphans. That process must never be killed.
   node: process.ppid === nodePid ? readProcess(nodePid) : undefined,
   journal: new ExecutionJournal(directory),
-  start: openStarter((message) => events.write({ kind: 'warning', message }), openLibrary),
+  start: createCommandStarter((message) => events.write({ kind: 'warning', message }), openLibrary),
   delegated: process.argv[4],
   clock: new SystemClock(),
   send: (event) => events.write(event),

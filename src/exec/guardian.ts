@@ -8,11 +8,11 @@ import {
 } from '../base/index.ts'
 import { isAlive, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
 import type { CommandStarter } from './command-starter.ts'
-import { CommandContainers, guardianCall, isMonitor } from './containers/guardian-side.ts'
+import { CommandContainers, createGuardianEngineCall, isMonitor } from './containers/guardian-side.ts'
 import { StartedContainers, wrappersFolder } from './containers/wrappers.ts'
 import { GuardedExecution, POLL_MS } from './guarded-execution.ts'
 import type { ExecutionJournal } from './journal.ts'
-import { marksOf, ownOwner } from './markers.ts'
+import { buildMarkerVariables, readGuardianOwnerId } from './markers.ts'
 import type { GuardianCommand, GuardianEvent, RunCommand } from './protocol.ts'
 import { type SpawnedCommand, spawnCommand } from './spawn-command.ts'
 import type { OrphanOwner } from './termination.ts'
@@ -55,8 +55,12 @@ export class Guardian {
 
   constructor(init: GuardianInit) {
     this.init = init
-    const env = { ...process.env, ...marksOf(ownOwner(), 'engine' as ExecutionId) }
-    this.started = new StartedContainers(init.directory, ownOwner(), guardianCall(init.start, env))
+    const env = { ...process.env, ...buildMarkerVariables(readGuardianOwnerId(), 'engine' as ExecutionId) }
+    this.started = new StartedContainers(
+      init.directory,
+      readGuardianOwnerId(),
+      createGuardianEngineCall(init.start, env),
+    )
   }
 
   /** A command about an execution that has already ended has no effect. */

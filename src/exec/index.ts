@@ -7,7 +7,7 @@
  *   GuardianClient ── GuardianProcess ══ pipes ══ guardian-main ── Guardian ── GuardedExecution
  *     (TrackedExecution per command)                                  (ProcessSearch, InputPump, OutputPump, ExecutionJournal)
  *
- * A command also has a `CommandGroup`, if `delegation.ts` has found a control group.
+ * A command also has a `CommandCgroup`, if `delegation.ts` has found a control group.
  * `containers/` runs commands in containers, and ends those that commands start themselves.
  * `functions/` runs the functions that a program registered at its node.
  */
@@ -15,6 +15,7 @@ export { commandDefaults } from './command-defaults.ts'
 export { Containers } from './containers/containers.ts'
 export { claimDelegation, type Delegation, NO_DELEGATION } from './delegation.ts'
 export {
+  type CommandInputSink,
   type CommandUsage,
   type DeviceFile,
   type Execution,
@@ -25,7 +26,6 @@ export {
   NO_DEADLINE,
   type OutputReader,
   type RemainingProcess,
-  type StartedReader,
 } from './execution.ts'
 export {
   checkFunctionName,

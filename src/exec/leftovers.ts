@@ -1,7 +1,13 @@
 import type { ExecutionId, Logger } from '../base/index.ts'
 import type { ProcessIdentity } from '../os/index.ts'
-import { CommandGroup } from './command-group.ts'
-import { closeGate, containerNameOf, containersFolder, gateMarkOf, namesIn } from './containers/places.ts'
+import { CommandCgroup } from './command-group.ts'
+import {
+  closeGate,
+  containerNameOf,
+  containersFolder,
+  gateMarkOf,
+  listFolderOrEmpty,
+} from './containers/places.ts'
 import type { ExecutionJournal, StartedExecution } from './journal.ts'
 import { executionMarker, ownerMarker } from './markers.ts'
 import { endProcesses, ProcessSearch } from './termination.ts'
@@ -41,7 +47,7 @@ export async function endLeftovers(
   for (const record of recorded) byId.set(record.executionId, record)
   // On a running node, close only the lost executions' gates, because other containers may be meant for the next guardian.
   const lost = Array.from(byId.keys(), (executionId) => containerNameOf(owner, executionId))
-  const containers = namesIn(containersFolder(directory)).filter(
+  const containers = listFolderOrEmpty(containersFolder(directory)).filter(
     (name) => traces === undefined || lost.includes(name),
   )
   const areClosed = containers.map((name) => closeGate(directory, name)).every(Boolean)
@@ -54,8 +60,8 @@ export async function endLeftovers(
       groupOutlivesLeader: false,
     }),
   )
-  const groupOf = (executionId: ExecutionId): CommandGroup | undefined =>
-    delegated === undefined ? undefined : new CommandGroup(delegated, executionId)
+  const groupOf = (executionId: ExecutionId): CommandCgroup | undefined =>
+    delegated === undefined ? undefined : new CommandCgroup(delegated, executionId)
   const searches = [...byId.values()].map(
     ({ executionId, leader, remaining: known = [] }) =>
       new ProcessSearch({

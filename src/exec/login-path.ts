@@ -7,7 +7,7 @@ import { statSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { LIMITS, type Logger } from '../base/index.ts'
-import { isFile, USUAL_PATH } from './find-program.ts'
+import { DEFAULT_SEARCH_PATH, isFile } from './find-program.ts'
 
 /** Always added, because shell profiles add these folders only if they exist at login. */
 const USUAL_FOLDERS = ['.local/bin', 'bin']
@@ -115,7 +115,7 @@ export class LoginPath {
 
   /** Precedence: an environment that was active when the node started, then the login shell's additions such as conda, then the system folders. */
   private merged(login: readonly string[]): readonly string[] {
-    const own = (this.init.env['PATH'] ?? USUAL_PATH).split(':')
+    const own = (this.init.env['PATH'] ?? DEFAULT_SEARCH_PATH).split(':')
     const first = [own, login].flatMap(takeBeforeSystem)
     return [...new Set([...first, ...own, ...login, ...USUAL_FOLDERS.map((name) => join(this.home, name))])]
   }

@@ -36,7 +36,7 @@ const ALLOCATOR_SETTINGS = [
 ]
 
 /** The owner's mark of the node that keeps its executions in `directory`, which must exist. */
-export function ownerOf(directory: string): string {
+export function computeOwnerId(directory: string): string {
   const folder = `${realpathSync(directory)}\0${folderIdentity(directory)}`
   return createHash('sha256').update(folder).digest('hex').slice(0, 32)
 }
@@ -67,12 +67,15 @@ export function guardianEnvironment(node: NodeJS.ProcessEnv, owner: string): Nod
 }
 
 /** The marker variables, which a command gets even if it inherits no environment. */
-export function marksOf(owner: string, executionId: ExecutionId): Readonly<Record<string, string>> {
+export function buildMarkerVariables(
+  owner: string,
+  executionId: ExecutionId,
+): Readonly<Record<string, string>> {
   return { ...KEEP_ENVIRONMENT, [EXECUTION_ID]: executionId, [EXECUTION_OWNER]: owner }
 }
 
 /** The owner's mark of this process, which must be a guardian. */
-export const ownOwner = (): string => process.env[EXECUTION_OWNER] ?? ''
+export const readGuardianOwnerId = (): string => process.env[EXECUTION_OWNER] ?? ''
 
 export function executionOfProcess(pid: number): string | undefined {
   return environmentOf(pid, EXECUTION_MARK)?.[0]?.slice(EXECUTION_MARK.length)

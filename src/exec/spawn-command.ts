@@ -2,11 +2,11 @@ import { accessSync, constants } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { CodedError, present } from '../base/index.ts'
 import { type ProcessIdentity, readProcess } from '../os/index.ts'
-import { CommandGroup } from './command-group.ts'
+import { CommandCgroup } from './command-group.ts'
 import type { CommandStarter, StartedCommand } from './command-starter.ts'
 import { ENGINE_NAMES } from './containers/engine.ts'
 import type { CommandLimits } from './execution.ts'
-import { findProgram, isFile, isFolder, placeOf, USUAL_PATH } from './find-program.ts'
+import { DEFAULT_SEARCH_PATH, describeSearchPath, findProgram, isFile, isFolder } from './find-program.ts'
 import { commandEnvironment } from './markers.ts'
 import type { RunCommand as Message } from './protocol.ts'
 
@@ -19,7 +19,7 @@ const OWN_ENVIRONMENT = { ...process.env }
 export interface SpawnedCommand extends StartedCommand {
   readonly identity: ProcessIdentity
   /** Only where a control group is delegated to the node. */
-  readonly controlGroup?: CommandGroup
+  readonly controlGroup?: CommandCgroup
 }
 
 /**
@@ -76,7 +76,7 @@ function startLimited(
       command,
       `a command with limits gets only variables whose names a shell accepts; put \`env ${odd}=VALUE\` before the program instead`,
     )
-  const controlGroup = new CommandGroup(delegated, command.executionId)
+  const controlGroup = new CommandCgroup(delegated, command.executionId)
   try {
     controlGroup.create(limits, command.nice)
     const started = startProgram(command, (program) => {
@@ -107,7 +107,7 @@ function startProgram(command: RunCommand, start: CommandStarter): StartedComman
     return start({
       path,
       argv,
-      env: { ...env, PATH: `${wrappers}:${env['PATH'] ?? USUAL_PATH}` },
+      env: { ...env, PATH: `${wrappers}:${env['PATH'] ?? DEFAULT_SEARCH_PATH}` },
       cwd,
       fed,
       terminal,
@@ -117,13 +117,16 @@ function startProgram(command: RunCommand, start: CommandStarter): StartedComman
     const code = thrown instanceof Error && 'code' in thrown ? thrown.code : undefined
     const isThere = path !== undefined && isFile(resolve(cwd ?? '.', path))
     if (code === 'ENOENT' && !isThere)
-      throw new CodedError('exec.not_found', { command: argv[0], where: placeOf(argv[0], env['PATH'], cwd) })
+      throw new CodedError('exec.not_found', {
+        command: argv[0],
+        where: describeSearchPath(argv[0], env['PATH'], cwd),
+      })
     throw spawnFailed(command, reasonOf(code, thrown))
   }
 }
 
 /** The wrappers are added to a command's `PATH` only if a container engine is on it. */
-const hasEngine = (path = USUAL_PATH): boolean =>
+const hasEngine = (path = DEFAULT_SEARCH_PATH): boolean =>
   path.split(':').some((folder) => ENGINE_NAMES.some((name) => isFile(join(folder, name))))
 
 const spawnFailed = ({ argv: [program] }: RunCommand, reason: string): CodedError =>

@@ -17,7 +17,7 @@
  * empty. The search is still needed, because a process can move to another control group.
  *
  * A command under `sudo` runs as root, so an ordinary account can neither read its environment nor signal it. Only
- * `sudo` can end it, and does so when it gets TERM. KILL would end `sudo` alone (`signalsFor`).
+ * `sudo` can end it, and does so when it gets TERM. KILL would end `sudo` alone (`planKillSignals`).
  *
  * A pid alone proves nothing, because pids are reused. A process that started before the command cannot belong to it.
  * The group belongs to the execution only while its leader is the process that was started, or is gone and
@@ -31,8 +31,14 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { assert, LIMITS } from '../base/index.ts'
-import { hasMount, isProtected, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
-import type { CommandGroup } from './command-group.ts'
+import {
+  hasMount,
+  isSignalForbidden,
+  type ProcessIdentity,
+  type ProcessInfo,
+  sendSignal,
+} from '../os/index.ts'
+import type { CommandCgroup } from './command-group.ts'
 import { type ProcessTable, takeProcessTable } from './process-table.ts'
 
 /** Describes the processes that have to end. */
@@ -46,7 +52,7 @@ export interface ProcessCriteria {
    * reused by another leaderless group, so only the marker counts.
    */
   readonly groupOutlivesLeader: boolean
-  readonly controlGroup?: CommandGroup | undefined
+  readonly controlGroup?: CommandCgroup | undefined
   /** See `gateMarkOf`. */
   readonly mounts?: readonly string[]
   /** Processes that an earlier search found and could not end. */
@@ -124,8 +130,8 @@ export class ProcessSearch {
   kill(found: readonly ProcessInfo[], round: number): void {
     this.criteria.controlGroup?.kill()
     const group = this.groupIsOurs ? this.criteria.leader?.pid : undefined
-    const barred = new Set(found.filter(({ pid }) => isProtected(pid)))
-    for (const [target, signal] of signalsFor(found, barred, group, round)) sendSignal(target, signal)
+    const barred = new Set(found.filter(({ pid }) => isSignalForbidden(pid)))
+    for (const [target, signal] of planKillSignals(found, barred, group, round)) sendSignal(target, signal)
   }
 
   private isOurs(info: ProcessInfo, table: ProcessTable): boolean {
@@ -171,7 +177,7 @@ export function mayBelongTo(
  * @param barred the processes that this account may not signal.
  * @param group `undefined` when it does not belong to the execution.
  */
-export function signalsFor(
+export function planKillSignals(
   found: readonly ProcessInfo[],
   barred: ReadonlySet<ProcessInfo>,
   group: number | undefined,

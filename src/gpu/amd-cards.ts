@@ -9,10 +9,10 @@ import { LIMITS } from '../base/index.ts'
 export const DRM = 'sys/class/drm'
 export const KFD_NODES = 'sys/class/kfd/kfd/topology/nodes'
 /** libdrm's lists of GPU names. AMD's own packages ship a newer list than the system, so it comes first. */
-export const NAME_LISTS = ['opt/amdgpu/share/libdrm/amdgpu.ids', 'usr/share/libdrm/amdgpu.ids']
+export const AMDGPU_IDS_PATHS = ['opt/amdgpu/share/libdrm/amdgpu.ids', 'usr/share/libdrm/amdgpu.ids']
 
 /** Empty when the file cannot be read. */
-export function textIn(...path: readonly string[]): string {
+export function readKernelText(...path: readonly string[]): string {
   try {
     return readFileSync(join(...path), 'utf8').trim()
   } catch {
@@ -20,13 +20,13 @@ export function textIn(...path: readonly string[]): string {
   }
 }
 
-export function numberIn(...path: readonly string[]): number | undefined {
-  const text = textIn(...path)
+export function readKernelNumber(...path: readonly string[]): number | undefined {
+  const text = readKernelText(...path)
   return /^\d{1,15}$/.test(text) ? Number(text) : undefined
 }
 
 /** `card2` comes before `card10`. */
-export function namesIn(folder: string, pattern: RegExp): readonly string[] {
+export function listMatchingEntries(folder: string, pattern: RegExp): readonly string[] {
   try {
     const names = readdirSync(folder).filter((name) => pattern.test(name))
     return names.sort((one, other) => one.length - other.length || (one < other ? -1 : 1))
@@ -36,14 +36,14 @@ export function namesIn(folder: string, pattern: RegExp): readonly string[] {
 }
 
 /** Lines such as `simd_count 24`, `DRIVER=amdgpu` or `drm-client-id: 7`. */
-export const fieldsOf = (text: string): ReadonlyMap<string, string> =>
+export const parseKernelFields = (text: string): ReadonlyMap<string, string> =>
   new Map(Array.from(text.matchAll(/^([\w-]+)[=: \t]+(.*)$/gm), ([, name = '', value = '']) => [name, value]))
 
 /** The folders of the PCI devices that `amdgpu` drives. */
 export const amdFolders = (root: string): readonly string[] =>
-  namesIn(join(root, DRM), /^card\d+$/)
+  listMatchingEntries(join(root, DRM), /^card\d+$/)
     .map((card) => join(root, DRM, card, 'device'))
-    .filter((folder) => fieldsOf(textIn(folder, 'uevent')).get('DRIVER') === 'amdgpu')
+    .filter((folder) => parseKernelFields(readKernelText(folder, 'uevent')).get('DRIVER') === 'amdgpu')
 
 interface KfdNode {
   readonly address: string
@@ -80,14 +80,17 @@ export interface AmdCard {
 export function amdCards(root: string): readonly AmdCard[] {
   const nodes = kfdNodes(root)
   const folders = new Map(
-    amdFolders(root).map((folder) => [fieldsOf(textIn(folder, 'uevent')).get('PCI_SLOT_NAME') ?? '', folder]),
+    amdFolders(root).map((folder) => [
+      parseKernelFields(readKernelText(folder, 'uevent')).get('PCI_SLOT_NAME') ?? '',
+      folder,
+    ]),
   )
   const found = [...new Set([...folders.keys(), ...nodes.map(({ address }) => address)])]
     .filter((address) => address !== '')
     .sort()
     .map((address) => {
       const [folder, kfd] = [folders.get(address), nodes.find((node) => node.address === address)]
-      const own = folder && /^[0-9a-f]{1,16}$/.exec(textIn(folder, 'unique_id'))?.[0]
+      const own = folder && /^[0-9a-f]{1,16}$/.exec(readKernelText(folder, 'unique_id'))?.[0]
       return { address, folder, kfd, uniqueId: (own && hexId(BigInt(`0x${own}`))) || kfd?.uniqueId }
     })
   // ROCm counts only the GPUs whose render node it can open.
@@ -95,7 +98,8 @@ export function amdCards(root: string): readonly AmdCard[] {
   return found.slice(0, LIMITS.gpuDevicesMax).map(({ address, folder, kfd, uniqueId }): AmdCard => {
     const isUnique = uniqueId !== undefined && found.filter((one) => one.uniqueId === uniqueId).length === 1
     const uuid = isUnique ? `GPU-${uniqueId}` : address
-    const pciId = (folder && fieldsOf(textIn(folder, 'uevent')).get('PCI_ID')) ?? `1002:${kfd?.deviceId}`
+    const pciId =
+      (folder && parseKernelFields(readKernelText(folder, 'uevent')).get('PCI_ID')) ?? `1002:${kfd?.deviceId}`
     return {
       address,
       uuid,
@@ -114,9 +118,9 @@ const hexId = (id: bigint): string | undefined => (id === 0n ? undefined : id.to
 const hex = (number: number, digits: number): string => number.toString(16).padStart(digits, '0')
 
 function kfdNodes(root: string): readonly KfdNode[] {
-  return namesIn(join(root, KFD_NODES), /^\d+$/).flatMap((name) => {
+  return listMatchingEntries(join(root, KFD_NODES), /^\d+$/).flatMap((name) => {
     const folder = join(root, KFD_NODES, name)
-    const fields = fieldsOf(textIn(folder, 'properties'))
+    const fields = parseKernelFields(readKernelText(folder, 'properties'))
     const digits = (field: string): string => /^\d+$/.exec(fields.get(field) ?? '')?.[0] ?? '0'
     const number = (field: string): number => Number(digits(field))
     // KFD nodes without SIMD units are CPUs.
@@ -127,10 +131,10 @@ function kfdNodes(root: string): readonly KfdNode[] {
       Math.floor(version / 100) % 100,
       version % 100,
     ]
-    const bank = fieldsOf(textIn(folder, 'mem_banks/0/properties'))
+    const bank = parseKernelFields(readKernelText(folder, 'mem_banks/0/properties'))
     return {
       address: `${hex(number('domain'), 4)}:${hex(place >> 8, 2)}:${hex((place >> 3) & 31, 2)}.${place & 7}`,
-      gpuId: textIn(folder, 'gpu_id'),
+      gpuId: readKernelText(folder, 'gpu_id'),
       uniqueId: hexId(BigInt(digits('unique_id'))),
       deviceId: hex(number('device_id'), 4),
       renderNode: `renderD${number('drm_render_minor')}`,
@@ -143,15 +147,15 @@ function kfdNodes(root: string): readonly KfdNode[] {
 /** Only a discrete card has its own board and memory chips. Which of these files shows that depends on the card and the kernel. */
 const isApu = (folder: string): boolean =>
   !['board_info', 'mem_busy_percent'].some((name) => existsSync(join(folder, name))) &&
-  ['', 'unknown'].includes(textIn(folder, 'mem_info_vram_vendor'))
+  ['', 'unknown'].includes(readKernelText(folder, 'mem_info_vram_vendor'))
 
 /** Most consumer cards leave `product_name` empty. */
 function nameOf(root: string, folder: string | undefined, pciId: string, kfd: KfdNode | undefined): string {
-  const own = folder === undefined ? '' : textIn(folder, 'product_name')
+  const own = folder === undefined ? '' : readKernelText(folder, 'product_name')
   if (own !== '') return own.startsWith('AMD') ? own : `AMD ${own}`
-  const revision = folder === undefined ? '' : textIn(folder, 'revision').replace('0x', '')
-  for (const list of NAME_LISTS) {
-    const rows = nameRows(textIn(root, list), pciId).map((row) => row.split(',\t'))
+  const revision = folder === undefined ? '' : readKernelText(folder, 'revision').replace('0x', '')
+  for (const list of AMDGPU_IDS_PATHS) {
+    const rows = findAmdNameRows(readKernelText(root, list), pciId).map((row) => row.split(',\t'))
     const names = new Set(
       rows.flatMap((row) => (['', row[1]?.toLowerCase()].includes(revision) ? row[2] : [])),
     )
@@ -162,11 +166,12 @@ function nameOf(root: string, folder: string | undefined, pciId: string, kfd: Kf
 }
 
 /** The lines of libdrm's list for a device: its id, a revision and a name. */
-export const nameRows = (list: string, pciId: string): readonly string[] =>
+export const findAmdNameRows = (list: string, pciId: string): readonly string[] =>
   list.split('\n').filter((line) => line.toLowerCase().startsWith(`${pciId.slice(-4).toLowerCase()},`))
 
 function filesOf(root: string, folder: string | undefined, kfd: KfdNode | undefined): AmdCard['files'] {
-  const [render = kfd?.renderNode] = folder === undefined ? [] : namesIn(join(folder, 'drm'), /^renderD\d+$/)
+  const [render = kfd?.renderNode] =
+    folder === undefined ? [] : listMatchingEntries(join(folder, 'drm'), /^renderD\d+$/)
   if (render === undefined) return undefined
   const paths = [...(kfd === undefined ? [] : [join(root, 'dev/kfd')]), join(root, 'dev/dri', render)]
   if (!paths.every(mayOpen)) return undefined
@@ -191,11 +196,11 @@ export interface Sensors {
 }
 
 export function sensorsOf(folder: string): Sensors {
-  const [monitor = ''] = namesIn(join(folder, 'hwmon'), /^hwmon\d+$/)
-  const sensor = (name: string): number | undefined => numberIn(folder, 'hwmon', monitor, name)
+  const [monitor = ''] = listMatchingEntries(join(folder, 'hwmon'), /^hwmon\d+$/)
+  const sensor = (name: string): number | undefined => readKernelNumber(folder, 'hwmon', monitor, name)
   return {
-    busyPercent: numberIn(folder, 'gpu_busy_percent'),
-    memoryBusyPercent: numberIn(folder, 'mem_busy_percent'),
+    busyPercent: readKernelNumber(folder, 'gpu_busy_percent'),
+    memoryBusyPercent: readKernelNumber(folder, 'mem_busy_percent'),
     milliCelsius: sensor('temp1_input'),
     microwatts: sensor('power1_average') ?? sensor('power1_input'),
   }

@@ -2,12 +2,26 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../base/index.ts'
-import { type AmdCard, amdCards, fieldsOf, numberIn, type Sensors, sensorsOf, textIn } from './amd-cards.ts'
-import { bytesOf, computingOn, type DrmClient, drmClients, KFD_PROCESSES } from './amd-processes.ts'
-import { type Device, type DriverSample, deviceWithout } from './driver-sample.ts'
-import type { Absence, Fact } from './fact.ts'
+import {
+  type AmdCard,
+  amdCards,
+  parseKernelFields,
+  readKernelNumber,
+  readKernelText,
+  type Sensors,
+  sensorsOf,
+} from './amd-cards.ts'
+import {
+  type DrmClient,
+  drmClients,
+  KFD_PROCESSES,
+  parseKernelSize,
+  readKfdProcessMemory,
+} from './amd-processes.ts'
+import { buildDeviceWithoutFacts, type Device, type DriverSample } from './driver-sample.ts'
+import type { Fact, MissingFact } from './fact.ts'
 
-const NOT_TOLD: Absence = { missing: 'unsupported', reason: 'amdgpu does not report it' }
+const NOT_TOLD: MissingFact = { missing: 'unsupported', reason: 'amdgpu does not report it' }
 /** Reading a sensor keeps a card awake for seconds. So an idle card that may sleep is read only this often. */
 const IDLE_SENSORS_EVERY_MS = 30_000
 
@@ -51,14 +65,15 @@ export class AmdDriver {
 
   private deviceOf(card: AmdCard, isForProof: boolean): Device {
     const { address, uuid, pciId, name, folder, kfd, selector, isIntegrated, files } = card
-    const computing = kfd === undefined ? new Map<number, number>() : computingOn(this.root, kfd.gpuId)
-    const status = folder === undefined ? '' : textIn(folder, 'power/runtime_status')
+    const computing =
+      kfd === undefined ? new Map<number, number>() : readKfdProcessMemory(this.root, kfd.gpuId)
+    const status = folder === undefined ? '' : readKernelText(folder, 'power/runtime_status')
     if (status.startsWith('suspend') || status === 'error') this.sensors.delete(address)
     else if (folder !== undefined && !isForProof) this.readSensors(address, folder, computing.size > 0)
     const { busyPercent, memoryBusyPercent = 0, milliCelsius, microwatts } = this.sensors.get(address) ?? {}
     const computedBytes = [...computing.values()].reduce((sum, bytes) => sum + bytes, 0)
     const device: Device = {
-      ...deviceWithout(0, NOT_TOLD),
+      ...buildDeviceWithoutFacts(0, NOT_TOLD),
       uuid: { value: uuid },
       name: { value: name.slice(0, LIMITS.gpuTextCharsMax) },
       pci: { value: { address, id: pciId } },
@@ -80,7 +95,7 @@ export class AmdDriver {
 
   private readSensors(address: string, folder: string, isComputing: boolean): void {
     const last = this.sensors.get(address)
-    const maySleep = textIn(folder, 'power/control') === 'auto' && !isComputing && !last?.busyPercent
+    const maySleep = readKernelText(folder, 'power/control') === 'auto' && !isComputing && !last?.busyPercent
     if (maySleep && last !== undefined && this.now() - last.readAt < IDLE_SENSORS_EVERY_MS) return
     this.sensors.set(address, { ...sensorsOf(folder), readAt: this.now() })
   }
@@ -96,7 +111,7 @@ export class AmdDriver {
         const opened = clients
           .filter((client) => client.pid === pid)
           .reduce((sum, { vramBytes, gttBytes }) => sum + vramBytes + (isIntegrated ? gttBytes : 0), 0)
-        const name = textIn(this.root, 'proc', String(pid), 'comm').slice(0, LIMITS.gpuTextCharsMax)
+        const name = readKernelText(this.root, 'proc', String(pid), 'comm').slice(0, LIMITS.gpuTextCharsMax)
         return { pid, usedBytes: Math.max(opened, computing.get(pid) ?? 0), ...(name !== '' && { name }) }
       })
       return { value }
@@ -117,7 +132,14 @@ function isListedAgain({ uuid, pci }: Device, cards: readonly AmdCard[]): boolea
 }
 
 function lost({ uuid, name, pci, memory, amd }: Device, reason: string): Device {
-  return { ...deviceWithout(0, { missing: 'lost', reason }), uuid, name, pci, memory, ...(amd && { amd }) }
+  return {
+    ...buildDeviceWithoutFacts(0, { missing: 'lost', reason }),
+    uuid,
+    name,
+    pci,
+    memory,
+    ...(amd && { amd }),
+  }
 }
 
 /**
@@ -130,7 +152,7 @@ function memoryOf(
   computedBytes: number,
 ): Device['memory'] {
   const bytes = (name: string): number | undefined =>
-    folder === undefined ? undefined : numberIn(folder, `mem_info_${name}`)
+    folder === undefined ? undefined : readKernelNumber(folder, `mem_info_${name}`)
   const vram = bytes('vram_total') ?? 0
   const pool = isIntegrated
     ? (kfd?.poolBytes ?? Math.max(vram, bytes('gtt_total') ?? 0))
@@ -138,12 +160,12 @@ function memoryOf(
   if (pool === 0) return NOT_TOLD
   if (!isIntegrated || Math.abs(pool - vram) < vram / 16)
     return { value: { totalBytes: pool, usedBytes: bytes('vram_used') ?? computedBytes } }
-  const machine = fieldsOf(textIn(root, 'proc/meminfo'))
-  const totalBytes = Math.min(pool, bytesOf(machine.get('MemTotal')) || pool)
+  const machine = parseKernelFields(readKernelText(root, 'proc/meminfo'))
+  const totalBytes = Math.min(pool, parseKernelSize(machine.get('MemTotal')) || pool)
   // The counter of GTT can miss what ROCm has allocated.
   const unused = Math.max(0, totalBytes - Math.max(bytes('gtt_used') ?? 0, computedBytes))
   const freeBytes = machine.has('MemAvailable')
-    ? Math.min(unused, bytesOf(machine.get('MemAvailable')))
+    ? Math.min(unused, parseKernelSize(machine.get('MemAvailable')))
     : unused
   return { value: { totalBytes, usedBytes: totalBytes - freeBytes, isSystems: true } }
 }

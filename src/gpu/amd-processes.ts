@@ -4,7 +4,7 @@
  */
 import { readlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { fieldsOf, namesIn, numberIn, textIn } from './amd-cards.ts'
+import { listMatchingEntries, parseKernelFields, readKernelNumber, readKernelText } from './amd-cards.ts'
 
 export const KFD_PROCESSES = 'sys/class/kfd/kfd/proc'
 const NUMBER = /^\d+$/
@@ -13,13 +13,14 @@ const NUMBER = /^\d+$/
  * The memory of each process that has memory or a queue on the GPU. ROCm opens every GPU, so being listed is not enough.
  * The kernel removes a process only after its queues have stopped (`kfd_process.c`).
  */
-export function computingOn(root: string, gpuId: string): ReadonlyMap<number, number> {
+export function readKfdProcessMemory(root: string, gpuId: string): ReadonlyMap<number, number> {
   const processes = new Map<number, number>()
-  for (const pid of namesIn(join(root, KFD_PROCESSES), NUMBER)) {
+  for (const pid of listMatchingEntries(join(root, KFD_PROCESSES), NUMBER)) {
     const folder = join(root, KFD_PROCESSES, pid)
-    const bytes = numberIn(folder, `vram_${gpuId}`) ?? 0
-    const isHere = (queue: string): boolean => textIn(folder, 'queues', queue, 'gpuid') === gpuId
-    if (bytes > 0 || namesIn(join(folder, 'queues'), NUMBER).some(isHere)) processes.set(Number(pid), bytes)
+    const bytes = readKernelNumber(folder, `vram_${gpuId}`) ?? 0
+    const isHere = (queue: string): boolean => readKernelText(folder, 'queues', queue, 'gpuid') === gpuId
+    if (bytes > 0 || listMatchingEntries(join(folder, 'queues'), NUMBER).some(isHere))
+      processes.set(Number(pid), bytes)
   }
   return processes
 }
@@ -31,9 +32,9 @@ interface OpenDevice {
 }
 
 /** Takes tens of milliseconds on a desktop. */
-export function openDevices(root: string): readonly OpenDevice[] {
-  return namesIn(join(root, 'proc'), NUMBER).flatMap((pid) =>
-    namesIn(join(root, 'proc', pid, 'fd'), NUMBER).flatMap((descriptor) => {
+export function listOpenDrmDevices(root: string): readonly OpenDevice[] {
+  return listMatchingEntries(join(root, 'proc'), NUMBER).flatMap((pid) =>
+    listMatchingEntries(join(root, 'proc', pid, 'fd'), NUMBER).flatMap((descriptor) => {
       const target = targetOf(join(root, 'proc', pid, 'fd', descriptor))
       return /^\/dev\/dri\/(card|renderD)\d+$/.test(target) ? { pid, descriptor, target } : []
     }),
@@ -61,12 +62,12 @@ export interface DrmClient {
 /** A DRM client shared by several processes is attributed to the highest pid, because logind opens it for the compositor. */
 export function drmClients(root: string): readonly DrmClient[] {
   const clients = new Map<string, DrmClient>()
-  for (const { pid, descriptor } of openDevices(root)) {
-    const fields = fieldsOf(textIn(root, 'proc', pid, 'fdinfo', descriptor))
+  for (const { pid, descriptor } of listOpenDrmDevices(root)) {
+    const fields = parseKernelFields(readKernelText(root, 'proc', pid, 'fdinfo', descriptor))
     const address = fields.get('drm-pdev')
     if (address === undefined) continue
     const bytesIn = (region: string): number =>
-      bytesOf(fields.get(`drm-resident-${region}`) ?? fields.get(`drm-memory-${region}`))
+      parseKernelSize(fields.get(`drm-resident-${region}`) ?? fields.get(`drm-memory-${region}`))
     clients.set(`${address} ${fields.get('drm-client-id') ?? pid}`, {
       pid: Number(pid),
       address,
@@ -81,7 +82,7 @@ export function drmClients(root: string): readonly DrmClient[] {
 const UNITS: Readonly<Record<string, number>> = { KiB: 1024, kB: 1024, MiB: 1024 ** 2 }
 
 /** Such as `544428 KiB`. */
-export function bytesOf(text: string | undefined): number {
+export function parseKernelSize(text: string | undefined): number {
   const [, number = '0', unit = ''] = /^(\d{1,15})\s*(\w*)/.exec(text ?? '') ?? []
   return Number(number) * (UNITS[unit] ?? 1)
 }

@@ -5,8 +5,17 @@
 import { release } from 'node:os'
 import { join } from 'node:path'
 import { LIMITS, silentLogger } from '../base/index.ts'
-import { DRM, fieldsOf, KFD_NODES, mayOpen, NAME_LISTS, nameRows, namesIn, textIn } from './amd-cards.ts'
-import { KFD_PROCESSES, openDevices } from './amd-processes.ts'
+import {
+  AMDGPU_IDS_PATHS,
+  DRM,
+  findAmdNameRows,
+  KFD_NODES,
+  listMatchingEntries,
+  mayOpen,
+  parseKernelFields,
+  readKernelText,
+} from './amd-cards.ts'
+import { KFD_PROCESSES, listOpenDrmDevices } from './amd-processes.ts'
 import { AmdClient, DriverClient } from './driver-client.ts'
 import type { Device, DriverSample } from './driver-sample.ts'
 
@@ -83,27 +92,33 @@ type Entries = readonly (readonly [path: string, text: string])[]
 function readTree(root: string, aliases: Aliases): { readonly files: Entries; readonly links: Entries } {
   const find = (wanted: readonly Wanted[]): readonly string[] => wanted.flatMap((one) => pathsOf(root, one))
   const linesOf = (path: string, pattern: RegExp): Entries[number] => {
-    const lines = textIn(root, path).split('\n')
+    const lines = readKernelText(root, path).split('\n')
     return [path, lines.filter((line) => pattern.test(line)).join('\n')]
   }
   const isAsleep = (path: string): boolean =>
-    textIn(root, path.replace(/(?<=\/device\/).*/, 'power/runtime_status')).startsWith('suspend')
-  const cards = find(CARD_FILES).map((path) => [path, aliases.inFile(path, textIn(root, path))] as const)
-  const pciIds = cards.flatMap(([, text]) => fieldsOf(text).get('PCI_ID') ?? [])
-  const opened = openDevices(root)
-  const pids = new Set([...namesIn(join(root, KFD_PROCESSES), /^\d+$/), ...opened.map(({ pid }) => pid)])
+    readKernelText(root, path.replace(/(?<=\/device\/).*/, 'power/runtime_status')).startsWith('suspend')
+  const cards = find(CARD_FILES).map(
+    (path) => [path, aliases.inFile(path, readKernelText(root, path))] as const,
+  )
+  const pciIds = cards.flatMap(([, text]) => parseKernelFields(text).get('PCI_ID') ?? [])
+  const opened = listOpenDrmDevices(root)
+  const pids = new Set([
+    ...listMatchingEntries(join(root, KFD_PROCESSES), /^\d+$/),
+    ...opened.map(({ pid }) => pid),
+  ])
   const files: Entries = [
     ...find(DEVICE_FILES).flatMap((path) => (mayOpen(join(root, path)) ? [[path, ''] as const] : [])),
-    ...NAME_LISTS.map(
-      (path) => [path, pciIds.flatMap((id) => nameRows(textIn(root, path), id)).join('\n')] as const,
+    ...AMDGPU_IDS_PATHS.map(
+      (path) =>
+        [path, pciIds.flatMap((id) => findAmdNameRows(readKernelText(root, path), id)).join('\n')] as const,
     ),
     linesOf('proc/meminfo', /^Mem(Total|Available):/),
-    ...find(SENSORS).map((path) => [path, isAsleep(path) ? '' : textIn(root, path)] as const),
+    ...find(SENSORS).map((path) => [path, isAsleep(path) ? '' : readKernelText(root, path)] as const),
     // A path that ends in a slash is a folder, which matters here even when it is empty.
     ...find([['sys/class/kfd/kfd', 'proc']]).map((path) => [`${path}/`, ''] as const),
     ...cards,
     ...[...pids].map(
-      (pid) => [`proc/${pid}/comm`, aliases.ofProgram(textIn(root, 'proc', pid, 'comm'))] as const,
+      (pid) => [`proc/${pid}/comm`, aliases.ofProgram(readKernelText(root, 'proc', pid, 'comm'))] as const,
     ),
     ...opened.map(({ pid, descriptor }) => linesOf(`proc/${pid}/fdinfo/${descriptor}`, CLIENT_LINE)),
   ]
@@ -117,7 +132,7 @@ function pathsOf(root: string, [first = '', ...parts]: Wanted): readonly string[
   let paths = [first]
   for (const part of parts)
     paths = paths.flatMap((path) =>
-      namesIn(join(root, path), new RegExp(`^(${part})$`)).map((name) => `${path}/${name}`),
+      listMatchingEntries(join(root, path), new RegExp(`^(${part})$`)).map((name) => `${path}/${name}`),
     )
   return paths
 }

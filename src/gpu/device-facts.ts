@@ -7,7 +7,15 @@ import { z } from 'zod'
 import { count, type Fact, fact, text } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import type { NvmlFunction, NvmlLibrary } from './nvml-library.ts'
-import { absence, ask, askNumber, askText, both, type DeviceHandle, textOf } from './nvml-query.ts'
+import {
+  combineFacts,
+  type DeviceHandle,
+  decodeCString,
+  queryNvml,
+  queryNvmlNumber,
+  queryNvmlText,
+  toMissingFact,
+} from './nvml-query.ts'
 
 type Question<Value> = (library: NvmlLibrary, device: DeviceHandle) => Fact<Value>
 
@@ -57,9 +65,9 @@ const errors = z.strictObject({ corrected: count, uncorrected: count })
 type ErrorCounts = z.output<typeof errors>
 
 /** These facts stay the same while the library is open, even if the device is lost. */
-export const NATURE = {
-  uuid: factOf(text, (library, device) => askText(library, 'nvmlDeviceGetUUID', device)),
-  name: factOf(text, (library, device) => askText(library, 'nvmlDeviceGetName', device)),
+export const STATIC_DEVICE_FACTS = {
+  uuid: factOf(text, (library, device) => queryNvmlText(library, 'nvmlDeviceGetUUID', device)),
+  name: factOf(text, (library, device) => queryNvmlText(library, 'nvmlDeviceGetName', device)),
   /** `00000000:01:00.0`, and vendor and device such as `10de:2684`. */
   pci: factOf(z.strictObject({ address: text, id: text }), pciOf),
   /** Compute capability of CUDA, such as `8.9`. */
@@ -71,14 +79,14 @@ export const NATURE = {
 }
 
 /** These facts change, and are read at intervals. */
-export const CONDITION = {
+export const DYNAMIC_DEVICE_FACTS = {
   utilization: factOf(z.strictObject({ gpuPercent: count, memoryPercent: count }), utilizationOf),
   temperatureC: factOf(z.int(), (library, device) =>
-    askNumber(library, 'nvmlDeviceGetTemperature', device, GPU_SENSOR),
+    queryNvmlNumber(library, 'nvmlDeviceGetTemperature', device, GPU_SENSOR),
   ),
-  powerMw: factOf(count, (library, device) => askNumber(library, 'nvmlDeviceGetPowerUsage', device)),
+  powerMw: factOf(count, (library, device) => queryNvmlNumber(library, 'nvmlDeviceGetPowerUsage', device)),
   powerLimitMw: factOf(count, (library, device) =>
-    askNumber(library, 'nvmlDeviceGetEnforcedPowerLimit', device),
+    queryNvmlNumber(library, 'nvmlDeviceGetEnforcedPowerLimit', device),
   ),
   slowdowns: factOf(z.array(z.enum(SLOWDOWNS)).readonly(), slowdownsOf),
   eccVolatile: factOf(errors, (library, device) => errorsOf(library, device, SINCE.driverWasLoaded)),
@@ -102,7 +110,7 @@ export const CONDITION = {
   ),
   /** Packets that were sent again over PCIe. */
   pcieReplays: factOf(count, (library, device) =>
-    askNumber(library, 'nvmlDeviceGetPcieReplayCounter', device),
+    queryNvmlNumber(library, 'nvmlDeviceGetPcieReplayCounter', device),
   ),
 }
 
@@ -120,7 +128,7 @@ type Memory = z.output<typeof memory>
 export const memorySchema = fact(memory)
 
 type FactTable = Readonly<Record<string, FactOf<z.ZodType>>>
-export type Answers<Table extends FactTable> = {
+export type FactResults<Table extends FactTable> = {
   readonly [Name in keyof Table]: ReturnType<Table[Name]['ask']>
 }
 
@@ -129,10 +137,14 @@ export const schemasOf = <Table extends FactTable>(table: Table) =>
     [Name in keyof Table]: Table[Name]['schema']
   }
 
-export const askAll = <Table extends FactTable>(table: Table, library: NvmlLibrary, device: DeviceHandle) =>
+export const queryDeviceFacts = <Table extends FactTable>(
+  table: Table,
+  library: NvmlLibrary,
+  device: DeviceHandle,
+) =>
   Object.fromEntries(
     Object.entries(table).map(([name, { ask }]) => [name, ask(library, device)]),
-  ) as Answers<Table>
+  ) as FactResults<Table>
 
 /** `nvmlMemory_v2_t`: version, total, reserved, free, used. `nvmlMemory_t`: total, free, used. */
 export function memoryOf(library: NvmlLibrary, device: DeviceHandle): Fact<Memory> {
@@ -147,19 +159,19 @@ export function memoryOf(library: NvmlLibrary, device: DeviceHandle): Fact<Memor
   // An integrated GPU (GB10, Jetson) has no dedicated memory, and returns "not supported" for this query.
   if (code === NVML_ERROR.notSupported)
     return { value: { totalBytes: totalmem(), usedBytes: totalmem() - freemem(), isSystems: true } }
-  return absence(library, 'nvmlDeviceGetMemoryInfo', code)
+  return toMissingFact(library, 'nvmlDeviceGetMemoryInfo', code)
 }
 
 /** `nvmlPciInfo_t`: the old address in 16 bytes, five numbers of which the fourth is the device id, and the address. */
 export const PCI_INFO_BYTES = 68
-export const pciAddressIn = (info: Uint8Array): string => textOf(info.subarray(36))
+export const decodePciAddress = (info: Uint8Array): string => decodeCString(info.subarray(36))
 
 function pciOf(library: NvmlLibrary, device: DeviceHandle): Fact<{ address: string; id: string }> {
   const info = new Uint8Array(PCI_INFO_BYTES)
-  return ask(library, 'nvmlDeviceGetPciInfo', [device, info], () => {
+  return queryNvml(library, 'nvmlDeviceGetPciInfo', [device, info], () => {
     const id = new DataView(info.buffer).getUint32(28, true)
     const [vendor, model] = [id & 0xffff, id >>> 16].map((part) => part.toString(16).padStart(4, '0'))
-    return { address: pciAddressIn(info), id: `${vendor}:${model}` }
+    return { address: decodePciAddress(info), id: `${vendor}:${model}` }
   })
 }
 
@@ -172,16 +184,16 @@ function temperatureLimit(
   device: DeviceHandle,
   kind: keyof typeof THRESHOLD,
 ): Fact<number> {
-  const threshold = askNumber(library, 'nvmlDeviceGetTemperatureThreshold', device, THRESHOLD[kind])
+  const threshold = queryNvmlNumber(library, 'nvmlDeviceGetTemperatureThreshold', device, THRESHOLD[kind])
   if ('value' in threshold) return threshold
-  const temperature = askNumber(library, 'nvmlDeviceGetTemperature', device, GPU_SENSOR)
+  const temperature = queryNvmlNumber(library, 'nvmlDeviceGetTemperature', device, GPU_SENSOR)
   const margin = new Int32Array([MARGIN_VERSION, 0])
-  const limit = both(
+  const limit = combineFacts(
     temperature,
-    () => ask(library, 'nvmlDeviceGetMarginTemperature', [device, margin], () => margin[1] ?? 0),
+    () => queryNvml(library, 'nvmlDeviceGetMarginTemperature', [device, margin], () => margin[1] ?? 0),
     (degrees, left) => degrees + left,
   )
-  const beside = both(
+  const beside = combineFacts(
     limit,
     () => signedField(library, device, LIMIT_FIELD[kind]),
     (degrees, distance) => degrees - distance,
@@ -198,12 +210,14 @@ function signedField(library: NvmlLibrary, device: DeviceHandle, id: number): Fa
   field[0] = id
   const code = library.call('nvmlDeviceGetFieldValues', device, 1, field)
   const own = code === NVML_SUCCESS ? (field[7] ?? 0) : code
-  return own === NVML_SUCCESS ? { value: field[8] ?? 0 } : absence(library, 'nvmlDeviceGetFieldValues', own)
+  return own === NVML_SUCCESS
+    ? { value: field[8] ?? 0 }
+    : toMissingFact(library, 'nvmlDeviceGetFieldValues', own)
 }
 
 function capabilityOf(library: NvmlLibrary, device: DeviceHandle): Fact<string> {
   const [major, minor] = [new Uint32Array(1), new Uint32Array(1)]
-  return ask(
+  return queryNvml(
     library,
     'nvmlDeviceGetCudaComputeCapability',
     [device, major, minor],
@@ -216,7 +230,7 @@ function utilizationOf(
   device: DeviceHandle,
 ): Fact<{ gpuPercent: number; memoryPercent: number }> {
   const percent = new Uint32Array(2)
-  return ask(library, 'nvmlDeviceGetUtilizationRates', [device, percent], () => ({
+  return queryNvml(library, 'nvmlDeviceGetUtilizationRates', [device, percent], () => ({
     gpuPercent: percent[0] ?? 0,
     memoryPercent: percent[1] ?? 0,
   }))
@@ -226,19 +240,21 @@ function slowdownsOf(library: NvmlLibrary, device: DeviceHandle): Fact<(typeof S
   const bits = new BigUint64Array(1)
   const read = () =>
     SLOWDOWN_BITS.flatMap(([bit, slowdown]) => (((bits[0] ?? 0n) & bit) === 0n ? [] : [slowdown]))
-  const reasons = ask(library, 'nvmlDeviceGetCurrentClocksEventReasons', [device, bits], read)
+  const reasons = queryNvml(library, 'nvmlDeviceGetCurrentClocksEventReasons', [device, bits], read)
   const isOlder = library.generationOf('nvmlDeviceGetCurrentClocksEventReasons') === undefined
   // Older drivers have the same function under another name.
-  return isOlder ? ask(library, 'nvmlDeviceGetCurrentClocksThrottleReasons', [device, bits], read) : reasons
+  return isOlder
+    ? queryNvml(library, 'nvmlDeviceGetCurrentClocksThrottleReasons', [device, bits], read)
+    : reasons
 }
 
 function errorsOf(library: NvmlLibrary, device: DeviceHandle, since: number): Fact<ErrorCounts> {
   const count = (kind: number): Fact<number> => {
     const errors = new BigUint64Array(1)
     const args = [device, kind, since, errors]
-    return ask(library, 'nvmlDeviceGetTotalEccErrors', args, () => Number(errors[0]))
+    return queryNvml(library, 'nvmlDeviceGetTotalEccErrors', args, () => Number(errors[0]))
   }
-  return both(
+  return combineFacts(
     count(ERROR.corrected),
     () => count(ERROR.uncorrected),
     (corrected, uncorrected) => ({ corrected, uncorrected }),
@@ -255,15 +271,16 @@ function retiredPagesOf(
     const code = library.call('nvmlDeviceGetRetiredPages', device, cause, pages, noAddress)
     // Without a buffer for the addresses, the driver reports the number of pages together with this error.
     if (code === NVML_SUCCESS || code === NVML_ERROR.insufficientSize) return { value: pages[0] ?? 0 }
-    return absence(library, 'nvmlDeviceGetRetiredPages', code)
+    return toMissingFact(library, 'nvmlDeviceGetRetiredPages', code)
   }
-  const counts = both(
+  const counts = combineFacts(
     count(ERROR.corrected),
     () => count(ERROR.uncorrected),
     (corrected, uncorrected) => ({ corrected, uncorrected }),
   )
-  const pending = (): Fact<number> => askNumber(library, 'nvmlDeviceGetRetiredPagesPendingStatus', device)
-  return both(counts, pending, (pages, isPending) => ({ ...pages, isPending: isPending !== 0 }))
+  const pending = (): Fact<number> =>
+    queryNvmlNumber(library, 'nvmlDeviceGetRetiredPagesPendingStatus', device)
+  return combineFacts(counts, pending, (pages, isPending) => ({ ...pages, isPending: isPending !== 0 }))
 }
 
 function remappedRowsOf(
@@ -272,19 +289,19 @@ function remappedRowsOf(
 ): Fact<ErrorCounts & { isPending: boolean; hasFailed: boolean }> {
   const rows = new Uint32Array(4)
   const places = [0, 1, 2, 3].map((at) => rows.subarray(at, at + 1))
-  return ask(library, 'nvmlDeviceGetRemappedRows', [device, ...places], () => {
+  return queryNvml(library, 'nvmlDeviceGetRemappedRows', [device, ...places], () => {
     const [corrected = 0, uncorrected = 0, isPending, hasFailed] = rows
     return { corrected, uncorrected, isPending: isPending !== 0, hasFailed: hasFailed !== 0 }
   })
 }
 
 function clockOf(library: NvmlLibrary, device: DeviceHandle, of: keyof typeof CLOCK): Fact<number> {
-  return askNumber(library, 'nvmlDeviceGetClockInfo', device, CLOCK[of])
+  return queryNvmlNumber(library, 'nvmlDeviceGetClockInfo', device, CLOCK[of])
 }
 
 function energyOf(library: NvmlLibrary, device: DeviceHandle): Fact<number> {
   const millijoules = new BigUint64Array(1)
-  return ask(library, 'nvmlDeviceGetTotalEnergyConsumption', [device, millijoules], () =>
+  return queryNvml(library, 'nvmlDeviceGetTotalEnergyConsumption', [device, millijoules], () =>
     Number(millijoules[0]),
   )
 }
@@ -292,5 +309,5 @@ function energyOf(library: NvmlLibrary, device: DeviceHandle): Fact<number> {
 /** Utilization of the video encoder or decoder. The driver also returns its sampling period, which is ignored. */
 function coderOf(library: NvmlLibrary, device: DeviceHandle, name: NvmlFunction): Fact<number> {
   const [percent, periodUs] = [new Uint32Array(1), new Uint32Array(1)]
-  return ask(library, name, [device, percent, periodUs], () => percent[0] ?? 0)
+  return queryNvml(library, name, [device, percent, periodUs], () => percent[0] ?? 0)
 }

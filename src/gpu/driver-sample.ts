@@ -1,8 +1,8 @@
 /** The result of one poll of the driver. */
 import { z } from 'zod'
 import { LIMITS } from '../base/index.ts'
-import { CONDITION, memorySchema, NATURE, schemasOf } from './device-facts.ts'
-import { type Absence, count, fact, text } from './fact.ts'
+import { DYNAMIC_DEVICE_FACTS, memorySchema, STATIC_DEVICE_FACTS, schemasOf } from './device-facts.ts'
+import { count, fact, type MissingFact, text } from './fact.ts'
 
 const processSchema = z.strictObject({
   /** Process id in the machine's root pid namespace, as the driver reports it. */
@@ -47,8 +47,8 @@ const factsSchema = z.strictObject({
    * present.
    */
   index: count,
-  ...schemasOf(NATURE),
-  ...schemasOf(CONDITION),
+  ...schemasOf(STATIC_DEVICE_FACTS),
+  ...schemasOf(DYNAMIC_DEVICE_FACTS),
   /** The fraction of time in which tensor cores were active, from 0 to 1. */
   tensorActive: fact(z.number()),
   memory: memorySchema,
@@ -104,7 +104,7 @@ export type MigInstance = Readonly<z.output<typeof instanceSchema>>
 export type DeviceProcess = Readonly<z.output<typeof processSchema>>
 
 /** A placeholder device whose facts are all missing for the same reason. */
-export function deviceWithout(index: number, all: Absence): Device {
+export function buildDeviceWithoutFacts(index: number, all: MissingFact): Device {
   const facts = Object.keys(factsSchema.shape).map((name) => [name, all])
   return { ...Object.fromEntries(facts), index }
 }

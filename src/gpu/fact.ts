@@ -19,5 +19,5 @@ const absenceSchema = z.strictObject({ missing: z.enum(['unsupported', 'lost', '
 export const fact = <Value extends z.ZodType>(value: Value) =>
   z.union([z.strictObject({ value }).readonly(), absenceSchema.readonly()])
 
-export type Absence = Readonly<z.output<typeof absenceSchema>>
-export type Fact<Value> = { readonly value: Value } | Absence
+export type MissingFact = Readonly<z.output<typeof absenceSchema>>
+export type Fact<Value> = { readonly value: Value } | MissingFact

@@ -10,16 +10,29 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../base/index.ts'
-import { type Answers, askAll, CONDITION, memoryOf, NATURE } from './device-facts.ts'
-import { type Device, type DriverSample, deviceWithout, type MigInstance } from './driver-sample.ts'
+import {
+  DYNAMIC_DEVICE_FACTS,
+  type FactResults,
+  memoryOf,
+  queryDeviceFacts,
+  STATIC_DEVICE_FACTS,
+} from './device-facts.ts'
+import { buildDeviceWithoutFacts, type Device, type DriverSample, type MigInstance } from './driver-sample.ts'
 import type { Fact } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import { NvmlEvents } from './nvml-events.ts'
 import { NvmlGpm } from './nvml-gpm.ts'
 import { type NvmlFunction, type NvmlLibrary, openNvml } from './nvml-library.ts'
 import { processesOf } from './nvml-processes.ts'
-import { absence, askNumber, askText, cut, type DeviceHandle, reasonOf } from './nvml-query.ts'
-import { nvlinksOf, pathsOf } from './nvml-topology.ts'
+import {
+  type DeviceHandle,
+  formatNvmlError,
+  queryNvmlNumber,
+  queryNvmlText,
+  toMissingFact,
+  truncateGpuText,
+} from './nvml-query.ts'
+import { nvlinksOf, queryPciPaths } from './nvml-topology.ts'
 
 export interface NvmlSource {
   /** A path, or a name that the loader searches for. */
@@ -35,10 +48,10 @@ const REOPEN_MS = 5000
 const REOPEN_MS_MAX = 60_000
 
 interface Known {
-  readonly nature: Answers<typeof NATURE> & Pick<Device, 'nvlinks' | 'paths'>
+  readonly nature: FactResults<typeof STATIC_DEVICE_FACTS> & Pick<Device, 'nvlinks' | 'paths'>
   /** Whether the device reports critical errors. */
   readonly xids: Device['xids']
-  condition: Answers<typeof CONDITION> & Pick<Device, 'tensorActive'>
+  condition: FactResults<typeof DYNAMIC_DEVICE_FACTS> & Pick<Device, 'tensorActive'>
   readAt: number
 }
 
@@ -83,7 +96,7 @@ export class NvmlDriver {
   private open(): Opened | DriverSample {
     const library = this.library ?? openNvml(this.source.library)
     if (typeof library === 'string')
-      return { state: 'absent', reason: cut(`${this.source.library}: ${library}`) }
+      return { state: 'absent', reason: truncateGpuText(`${this.source.library}: ${library}`) }
     this.library = library
     const listing = this.listing()
     const code = library.call('nvmlInit')
@@ -129,11 +142,11 @@ function scanThrough(opened: Opened, now: number): DriverSample {
   const happened = events.take()
   return {
     state: 'ready',
-    driverVersion: askText(library, 'nvmlSystemGetDriverVersion'),
-    nvmlVersion: askText(library, 'nvmlSystemGetNVMLVersion'),
+    driverVersion: queryNvmlText(library, 'nvmlSystemGetDriverVersion'),
+    nvmlVersion: queryNvmlText(library, 'nvmlSystemGetNVMLVersion'),
     cudaVersion: cudaVersionOf(library),
     devices: handles.map((handle, index) => {
-      if ('missing' in handle) return deviceWithout(index, handle)
+      if ('missing' in handle) return buildDeviceWithoutFacts(index, handle)
       const device = inspect(opened, handle.value, handles, now)
       if ('missing' in device.xids) return device
       const own = happened.filter(
@@ -150,7 +163,7 @@ function scanThrough(opened: Opened, now: number): DriverSample {
  */
 function withoutAccounts(library: NvmlLibrary, sample: DriverSample): DriverSample {
   if (sample.state !== 'ready') return sample
-  const reason = reasonOf(library, 'nvmlDeviceGetComputeRunningProcesses', NVML_ERROR.unknown)
+  const reason = formatNvmlError(library, 'nvmlDeviceGetComputeRunningProcesses', NVML_ERROR.unknown)
   const isUnknown = ({ processes }: Device): boolean => 'missing' in processes && processes.reason === reason
   if (!sample.devices.every(isUnknown)) return sample
   const processes = { missing: 'unsupported', reason } as const
@@ -160,13 +173,13 @@ function withoutAccounts(library: NvmlLibrary, sample: DriverSample): DriverSamp
 function handleOf(library: NvmlLibrary, index: number): Handle {
   const handle = new BigUint64Array(1)
   const code = library.call('nvmlDeviceGetHandleByIndex', index, handle)
-  if (code !== NVML_SUCCESS) return absence(library, 'nvmlDeviceGetHandleByIndex', code)
+  if (code !== NVML_SUCCESS) return toMissingFact(library, 'nvmlDeviceGetHandleByIndex', code)
   return { value: { index, handle: handle[0] ?? 0n } }
 }
 
 /** The driver reports the version as 1000 × major + 10 × minor. */
 function cudaVersionOf(library: NvmlLibrary): Fact<string> {
-  const version = askNumber(library, 'nvmlSystemGetCudaDriverVersion')
+  const version = queryNvmlNumber(library, 'nvmlSystemGetCudaDriverVersion')
   if ('missing' in version) return version
   return { value: `${Math.floor(version.value / 1000)}.${Math.floor((version.value % 1000) / 10)}` }
 }
@@ -184,9 +197,9 @@ function inspect(
       'value' in other && other.value.index > index ? [other.value] : [],
     )
     const nature = {
-      ...askAll(NATURE, library, handle),
+      ...queryDeviceFacts(STATIC_DEVICE_FACTS, library, handle),
       nvlinks: nvlinksOf(library, handle),
-      paths: pathsOf(library, handle, others),
+      paths: queryPciPaths(library, handle, others),
     }
     known = {
       nature,
@@ -213,16 +226,16 @@ function inspect(
 }
 
 const conditionOf = ({ library, gpm }: Opened, handle: DeviceHandle): Known['condition'] => ({
-  ...askAll(CONDITION, library, handle),
+  ...queryDeviceFacts(DYNAMIC_DEVICE_FACTS, library, handle),
   tensorActive: gpm.tensorActive(handle),
 })
 
 function migOf(library: NvmlLibrary, device: DeviceHandle): Device['mig'] {
   const [mode, pendingMode] = [new Uint32Array(1), new Uint32Array(1)]
   const code = library.call('nvmlDeviceGetMigMode', device, mode, pendingMode)
-  if (code !== NVML_SUCCESS) return absence(library, 'nvmlDeviceGetMigMode', code)
+  if (code !== NVML_SUCCESS) return toMissingFact(library, 'nvmlDeviceGetMigMode', code)
   if (mode[0] !== 1) return { value: { isEnabled: false, instances: [] } }
-  const places = askNumber(library, 'nvmlDeviceGetMaxMigDeviceCount', device)
+  const places = queryNvmlNumber(library, 'nvmlDeviceGetMaxMigDeviceCount', device)
   if ('missing' in places) return places
   const length = Math.min(places.value, LIMITS.gpuDevicesMax)
   const instances = Array.from({ length }, (_, place): readonly MigInstance[] => {
@@ -232,9 +245,9 @@ function migOf(library: NvmlLibrary, device: DeviceHandle): Device['mig'] {
     const instance = handle[0] ?? 0n
     return [
       {
-        uuid: askText(library, 'nvmlDeviceGetUUID', instance),
-        name: askText(library, 'nvmlDeviceGetName', instance),
-        number: askNumber(library, 'nvmlDeviceGetGpuInstanceId', instance),
+        uuid: queryNvmlText(library, 'nvmlDeviceGetUUID', instance),
+        name: queryNvmlText(library, 'nvmlDeviceGetName', instance),
+        number: queryNvmlNumber(library, 'nvmlDeviceGetGpuInstanceId', instance),
         memory: memoryOf(library, instance),
         processes: processesOf(library, 'nvmlDeviceGetComputeRunningProcesses', instance),
       },
@@ -245,7 +258,7 @@ function migOf(library: NvmlLibrary, device: DeviceHandle): Device['mig'] {
 
 const unusable = (library: NvmlLibrary, name: NvmlFunction, code: number): DriverSample => ({
   state: code === NVML_ERROR.versionMismatch ? 'outdated' : 'unusable',
-  reason: reasonOf(library, name, code),
+  reason: formatNvmlError(library, name, code),
 })
 
 const isSame = (one: Fact<string>, other: Fact<string>): boolean =>

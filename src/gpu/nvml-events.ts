@@ -8,7 +8,7 @@ import type { Device } from './driver-sample.ts'
 import type { Fact } from './fact.ts'
 import { NVML_SUCCESS } from './nvml-codes.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
-import { ask, askText, type DeviceHandle } from './nvml-query.ts'
+import { type DeviceHandle, queryNvml, queryNvmlText } from './nvml-query.ts'
 
 /** `nvmlEventTypeXidCriticalError` */
 const XID = 8n
@@ -35,7 +35,7 @@ export class NvmlEvents {
   /** Starts to collect events of the device. @returns an empty list, or the reason why the device reports none. */
   listenTo(device: DeviceHandle): Device['xids'] {
     if (!this.isOpen) return { missing: 'unsupported', reason: 'the driver tells of no events' }
-    return ask(this.library, 'nvmlDeviceRegisterEvents', [device, XID, this.handle], () => [])
+    return queryNvml(this.library, 'nvmlDeviceRegisterEvents', [device, XID, this.handle], () => [])
   }
 
   /** Returns the events since the last call, in order. Does not wait. */
@@ -45,7 +45,7 @@ export class NvmlEvents {
     while (this.isOpen && events.length < LIMITS.gpuXidsMax) {
       if (this.library.call('nvmlEventSetWait', this.handle, event, 0) !== NVML_SUCCESS) break
       const [device = 0n, type, xid] = event
-      const uuid = askText(this.library, 'nvmlDeviceGetUUID', device)
+      const uuid = queryNvmlText(this.library, 'nvmlDeviceGetUUID', device)
       if (type === XID) events.push({ device, uuid, xid: Number(xid) })
     }
     return events

@@ -5,7 +5,7 @@
 import type { Fact } from './fact.ts'
 import { NVML_SUCCESS } from './nvml-codes.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
-import { absence, ask, type DeviceHandle } from './nvml-query.ts'
+import { type DeviceHandle, queryNvml, toMissingFact } from './nvml-query.ts'
 
 const SUPPORT_VERSION = 1
 const METRICS_VERSION = 1
@@ -50,7 +50,7 @@ export class NvmlGpm {
 
   private first(device: DeviceHandle): Fact<Sample> {
     const support = new Uint32Array([SUPPORT_VERSION, 0])
-    const isSupported = ask(
+    const isSupported = queryNvml(
       this.library,
       'nvmlGpmQueryDeviceSupport',
       [device, support],
@@ -68,12 +68,12 @@ export class NvmlGpm {
   private take(device: DeviceHandle): Fact<Sample> {
     const place = new BigUint64Array(1)
     const allocated = this.library.call('nvmlGpmSampleAlloc', place)
-    if (allocated !== NVML_SUCCESS) return absence(this.library, 'nvmlGpmSampleAlloc', allocated)
+    if (allocated !== NVML_SUCCESS) return toMissingFact(this.library, 'nvmlGpmSampleAlloc', allocated)
     const sample = place[0] ?? 0n
     const code = this.library.call('nvmlGpmSampleGet', device, sample)
     if (code === NVML_SUCCESS) return { value: sample }
     this.free(sample)
-    return absence(this.library, 'nvmlGpmSampleGet', code)
+    return toMissingFact(this.library, 'nvmlGpmSampleGet', code)
   }
 
   private compare(before: Sample, now: Sample): Fact<number> {
@@ -85,7 +85,7 @@ export class NvmlGpm {
     request.setUint32(AT.metric, ANY_TENSOR, true)
     const code = this.library.call('nvmlGpmMetricsGet', new Uint8Array(request.buffer))
     const own = code === NVML_SUCCESS ? request.getInt32(AT.code, true) : code
-    if (own !== NVML_SUCCESS) return absence(this.library, 'nvmlGpmMetricsGet', own)
+    if (own !== NVML_SUCCESS) return toMissingFact(this.library, 'nvmlGpmMetricsGet', own)
     const active = request.getFloat64(AT.value, true) / 100
     if (active >= 0 && active <= 1) return { value: active }
     return { missing: 'failed', reason: `nvmlGpmMetricsGet: ${100 * active} %` }

@@ -2,7 +2,7 @@
 import { assert, LIMITS } from '../base/index.ts'
 import type { Device, DeviceProcess } from './driver-sample.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
-import { ask, askText, cut, type DeviceHandle } from './nvml-query.ts'
+import { type DeviceHandle, queryNvml, queryNvmlText, truncateGpuText } from './nvml-query.ts'
 
 /**
  * An entry is `{unsigned pid; unsigned long long usedGpuMemory}`, and from the second generation
@@ -27,7 +27,7 @@ export function processesOf(
   // Large enough for every version, and filled with a pattern that shows which bytes were written.
   const buffer = new Uint8Array(LIMITS.gpuProcessesMax * LONGER_ENTRY_BYTES).fill(UNTOUCHED)
   const count = new Uint32Array([LIMITS.gpuProcessesMax])
-  return ask(library, name, [device, count, buffer], () => {
+  return queryNvml(library, name, [device, count, buffer], () => {
     const there = count[0] ?? 0
     assert(there <= LIMITS.gpuProcessesMax, 'the driver tells no more than there is room for')
     const entryBytes = ENTRY_BYTES[library.generationOf(name) ?? ''] ?? 0
@@ -43,9 +43,9 @@ export function processesOf(
  * the name is kept.
  */
 function nameOf(library: NvmlLibrary, pid: number): Pick<DeviceProcess, 'name'> {
-  const line = askText(library, 'nvmlSystemGetProcessName', pid)
+  const line = queryNvmlText(library, 'nvmlSystemGetProcessName', pid)
   const [name] = 'value' in line ? (line.value.split(' ')[0] ?? '').split('/').slice(-1) : []
-  return name === undefined || name === '' ? {} : { name: cut(name) }
+  return name === undefined || name === '' ? {} : { name: truncateGpuText(name) }
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Helpers for a single NVML query. Each returns a `Fact`: the value, or the reason why it is missing. */
 import { LIMITS } from '../base/index.ts'
-import type { Absence, Fact } from './fact.ts'
+import type { Fact, MissingFact } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import type { NvmlFunction, NvmlLibrary } from './nvml-library.ts'
 
@@ -12,44 +12,44 @@ type Argument = Parameters<NvmlLibrary['call']>[1]
 const TEXT_BYTES = 96
 
 /** @param read reads the answer from the buffers among `args` after a successful call. */
-export function ask<Value>(
+export function queryNvml<Value>(
   library: NvmlLibrary,
   name: NvmlFunction,
   args: readonly Argument[],
   read: () => Value,
 ): Fact<Value> {
   const code = library.call(name, ...args)
-  return code === NVML_SUCCESS ? { value: read() } : absence(library, name, code)
+  return code === NVML_SUCCESS ? { value: read() } : toMissingFact(library, name, code)
 }
 
 /** Calls a function that writes a number to its last argument. */
-export function askNumber(
+export function queryNvmlNumber(
   library: NvmlLibrary,
   name: NvmlFunction,
   ...args: readonly Argument[]
 ): Fact<number> {
   const value = new Uint32Array(1)
-  return ask(library, name, [...args, value], () => value[0] ?? 0)
+  return queryNvml(library, name, [...args, value], () => value[0] ?? 0)
 }
 
 /** Calls a function whose last arguments are a buffer for text and its length. */
-export function askText(
+export function queryNvmlText(
   library: NvmlLibrary,
   name: NvmlFunction,
   ...args: readonly Argument[]
 ): Fact<string> {
   const text = new Uint8Array(TEXT_BYTES)
-  return ask(library, name, [...args, text, text.length], () => textOf(text))
+  return queryNvml(library, name, [...args, text, text.length], () => decodeCString(text))
 }
 
 /** Decodes the text up to the first NUL. */
-export function textOf(bytes: Uint8Array): string {
+export function decodeCString(bytes: Uint8Array): string {
   const end = bytes.indexOf(0)
   return new TextDecoder().decode(end < 0 ? bytes : bytes.subarray(0, end))
 }
 
 /** Combines two facts. If one is missing, returns the reason of the first missing one. */
-export function both<One, Other, Value>(
+export function combineFacts<One, Other, Value>(
   one: Fact<One>,
   other: () => Fact<Other>,
   join: (one: One, other: Other) => Value,
@@ -66,13 +66,13 @@ const UNSUPPORTED: readonly number[] = [
   NVML_ERROR.functionNotFound,
 ]
 
-export function absence(library: NvmlLibrary, name: NvmlFunction, code: number): Absence {
+export function toMissingFact(library: NvmlLibrary, name: NvmlFunction, code: number): MissingFact {
   const missing = LOST.includes(code) ? 'lost' : UNSUPPORTED.includes(code) ? 'unsupported' : 'failed'
-  return { missing, reason: reasonOf(library, name, code) }
+  return { missing, reason: formatNvmlError(library, name, code) }
 }
 
-export function reasonOf(library: NvmlLibrary, name: NvmlFunction, code: number): string {
-  return cut(`${name}: ${library.sentence(code)} (${code})`)
+export function formatNvmlError(library: NvmlLibrary, name: NvmlFunction, code: number): string {
+  return truncateGpuText(`${name}: ${library.sentence(code)} (${code})`)
 }
 
-export const cut = (text: string): string => text.slice(0, LIMITS.gpuTextCharsMax)
+export const truncateGpuText = (text: string): string => text.slice(0, LIMITS.gpuTextCharsMax)

@@ -1,11 +1,17 @@
 /** How the devices of a machine are connected: by NVLink and over PCI. */
 
-import { PCI_INFO_BYTES, pciAddressIn } from './device-facts.ts'
+import { decodePciAddress, PCI_INFO_BYTES } from './device-facts.ts'
 import type { Device, PCI_PATHS } from './driver-sample.ts'
 import type { Fact } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
-import { absence, ask, askNumber, cut, type DeviceHandle } from './nvml-query.ts'
+import {
+  type DeviceHandle,
+  queryNvml,
+  queryNvmlNumber,
+  toMissingFact,
+  truncateGpuText,
+} from './nvml-query.ts'
 
 /** `NVML_NVLINK_MAX_LINKS` of the newest header. Most devices have fewer links. */
 const LINKS_MAX = 36
@@ -29,7 +35,7 @@ export function nvlinksOf(library: NvmlLibrary, device: DeviceHandle): Device['n
     const isUp = new Uint32Array(1)
     const code = library.call('nvmlDeviceGetNvLinkState', device, link, isUp)
     // A device without NVLink reports that for the first link. A link that does not exist is an invalid argument.
-    if (code !== NVML_SUCCESS && link === 0) return absence(library, 'nvmlDeviceGetNvLinkState', code)
+    if (code !== NVML_SUCCESS && link === 0) return toMissingFact(library, 'nvmlDeviceGetNvLinkState', code)
     if (code === NVML_ERROR.invalidArgument) break
     if (code !== NVML_SUCCESS || isUp[0] !== 1) continue
     const end = endOf(library, device, link)
@@ -43,20 +49,22 @@ export function nvlinksOf(library: NvmlLibrary, device: DeviceHandle): Device['n
  * each other.
  */
 function endOf(library: NvmlLibrary, device: DeviceHandle, link: number): Fact<string> {
-  const kind = askNumber(library, 'nvmlDeviceGetNvLinkRemoteDeviceType', device, link)
+  const kind = queryNvmlNumber(library, 'nvmlDeviceGetNvLinkRemoteDeviceType', device, link)
   if ('value' in kind && kind.value === IS_SWITCH) return { value: 'switch' }
   const info = new Uint8Array(PCI_INFO_BYTES)
-  return ask(library, 'nvmlDeviceGetNvLinkRemotePciInfo', [device, link, info], () => cut(pciAddressIn(info)))
+  return queryNvml(library, 'nvmlDeviceGetNvLinkRemotePciInfo', [device, link, info], () =>
+    truncateGpuText(decodePciAddress(info)),
+  )
 }
 
-export function pathsOf(
+export function queryPciPaths(
   library: NvmlLibrary,
   device: DeviceHandle,
   others: readonly { readonly index: number; readonly handle: DeviceHandle }[],
 ): Device['paths'] {
   const paths: { to: number; path: (typeof PCI_PATHS)[number] }[] = []
   for (const { index, handle } of others) {
-    const level = askNumber(library, 'nvmlDeviceGetTopologyCommonAncestor', device, handle)
+    const level = queryNvmlNumber(library, 'nvmlDeviceGetTopologyCommonAncestor', device, handle)
     if ('missing' in level) return level
     const path = PATHS.get(level.value)
     if (path !== undefined) paths.push({ to: index, path })

@@ -7,7 +7,7 @@
  */
 import { flushCompileCache } from 'node:module'
 import { z } from 'zod'
-import { conform, LIMITS, present } from '../base/index.ts'
+import { LIMITS, present, validateDecoded } from '../base/index.ts'
 import type { DriverSample } from './driver-sample.ts'
 
 const sourceSchema = z.union([
@@ -15,7 +15,7 @@ const sourceSchema = z.union([
   z.strictObject({ amdRoot: z.string() }),
 ])
 const argument: unknown = JSON.parse(present(process.argv[2], 'the source'))
-const source = conform(sourceSchema, argument, 'the source')
+const source = validateDecoded(sourceSchema, argument, 'the source')
 
 /** If koffi does not support this system, the driver cannot be used and counts as absent. */
 async function openDriver(): Promise<{ sample(isForProof: boolean): DriverSample }> {

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { conform, LIMITS, type Logger, toCodedError } from '../base/index.ts'
+import { LIMITS, type Logger, toCodedError, validateDecoded } from '../base/index.ts'
 import { type DriverSample, driverSampleSchema } from './driver-sample.ts'
 import type { NvmlSource } from './nvml-driver.ts'
 
@@ -70,7 +70,7 @@ export class ProbeProcess {
 
 function received(message: unknown): DriverSample {
   try {
-    return conform(driverSampleSchema, message, 'answer of the GPU probe')
+    return validateDecoded(driverSampleSchema, message, 'answer of the GPU probe')
   } catch (thrown) {
     return { state: 'silent', reason: toCodedError(thrown).message.slice(0, LIMITS.gpuTextCharsMax) }
   }

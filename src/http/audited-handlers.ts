@@ -1,6 +1,6 @@
 /** Audits the requests that change the mesh's nodes or their permissions. Heartbeats, messages and a client's own leases are routine, and are not recorded. */
 import { toCodedError } from '../base/index.ts'
-import type { Call } from './endpoint.ts'
+import type { EndpointRequest } from './endpoint.ts'
 import type { EnrolHandler } from './enrol-endpoint.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import { Refused } from './reply.ts'
@@ -41,10 +41,10 @@ export const auditedEnrol =
 export function auditedHandlers(handlers: LegacyHandlers, audit: HttpAudit): LegacyHandlers {
   const change =
     <Request, Answer>(
-      handler: (request: Request, call: Call) => Promise<Answer>,
+      handler: (request: Request, call: EndpointRequest) => Promise<Answer>,
       describe: (request: Request) => readonly [action: string, subject: string],
     ) =>
-    (request: Request, call: Call): Promise<Answer> =>
+    (request: Request, call: EndpointRequest): Promise<Answer> =>
       recorded(audit, call.remoteAddress, describe(request), () => handler(request, call))
   return {
     ...handlers,

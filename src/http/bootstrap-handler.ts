@@ -11,7 +11,7 @@ import { toWire } from './json-writer.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
-import { trimmed } from './trimmed.ts'
+import { trimUnicodeWhitespace } from './trimmed.ts'
 import { WrongProofLimit } from './wrong-proof-limit.ts'
 
 const refusals = ROUTE_REFUSALS.bootstrap
@@ -32,7 +32,7 @@ export function bootstrapHandler(
     const key = `bootstrap:${sha256(bootstrapToken).toString('hex')}`
     if (await mesh.isUsed(key)) throw new Refused(refusals.used)
     if (expiresUnixMs !== undefined && clock.wall() > expiresUnixMs) throw new Refused(refusals.expired)
-    if (!timingSafeEqual(sha256(trimmed(given)), sha256(bootstrapToken))) {
+    if (!timingSafeEqual(sha256(trimUnicodeWhitespace(given)), sha256(bootstrapToken))) {
       wrongTokens.track('bootstrap', client)
       throw new Refused(refusals.wrongToken)
     }

@@ -3,7 +3,7 @@ import type { Caller } from './caller.ts'
 import type { Reply } from './reply.ts'
 
 /** A request as its route sees it. */
-export interface Call {
+export interface EndpointRequest {
   readonly caller: Caller
   /** Identifies the client in rate limits; see `clientOf`. */
   readonly client: string
@@ -28,7 +28,7 @@ export interface Endpoint {
   readonly path: string
   /** The route needs no credentials, and does not check any. */
   readonly open: boolean
-  answer(call: Call): Promise<Reply> | Reply
+  answer(call: EndpointRequest): Promise<Reply> | Reply
   /** Turns an error of `answer` that is not a `Refused` into a reply. */
   failure(thrown: unknown): Reply
 }

@@ -31,7 +31,7 @@ export interface LegacyParts extends Credentials {
   readonly audit?: HttpAudit
 }
 
-export function endpointsOf(parts: {
+export function buildFacadeEndpoints(parts: {
   readonly enrol: EnrolHandler
   /** When absent, machines cannot join with a three-word code. */
   readonly words?: WordsHandler | undefined

@@ -2,8 +2,8 @@ import { z } from 'zod'
 import { type Clock, CodedError, LIMITS, type Logger } from '../base/index.ts'
 import { type EnrolAnswer, type EnrolRequest, ROUTES } from '../contract/index.ts'
 import type { Endpoint } from './endpoint.ts'
-import { bodyOf, failure, tooOften } from './joining-route.ts'
-import { inTime } from './legacy-endpoint.ts'
+import { buildJoinErrorReply, buildRateLimitedReply, readJoinRequestBody } from './joining-route.ts'
+import { withHandlerTimeout } from './legacy-endpoint.ts'
 import { RateLimit } from './rate-limit.ts'
 import { jsonReply } from './reply.ts'
 import { WrongProofLimit } from './wrong-proof-limit.ts'
@@ -33,22 +33,22 @@ export function enrolEndpoint(parts: {
     method: route.method,
     path: route.path,
     open: true,
-    failure: (thrown) => failure(thrown, logger),
+    failure: (thrown) => buildJoinErrorReply(thrown, logger),
     answer: async (call) => {
       const { client, remoteAddress } = call
       const waitSeconds = attempts.take(client)
-      if (waitSeconds > 0) return tooOften(waitSeconds)
-      const body = await bodyOf(call, route, 'enrolment request')
+      if (waitSeconds > 0) return buildRateLimitedReply(waitSeconds)
+      const body = await readJoinRequestBody(call, route, 'enrolment request')
       const { inviteId, peerId } = body
       if (wrongProofs.exceeded(inviteId, client)) {
         logger.warn(
           { inviteId, peerId, remoteAddress },
           'a request to join was refused, because there were too many attempts with a wrong secret',
         )
-        return tooOften(LIMITS.enrolWrongProofWindowMs / 1000)
+        return buildRateLimitedReply(LIMITS.enrolWrongProofWindowMs / 1000)
       }
       try {
-        return jsonReply(z.encode(route.answer, await inTime(enrol(body, remoteAddress))))
+        return jsonReply(z.encode(route.answer, await withHandlerTimeout(enrol(body, remoteAddress))))
       } catch (cause) {
         const wrongProof = cause instanceof CodedError && cause.code === 'enrol.wrong_proof'
         if (wrongProof) wrongProofs.track(inviteId, client)

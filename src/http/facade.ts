@@ -4,11 +4,11 @@ import type { Socket } from 'node:net'
 import { assert, type Clock, CodedError, LIMITS, type Logger } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
 import type { RouteName } from '../contract/index.ts'
-import { refuseToShadow } from '../os/index.ts'
+import { refusePortShadowing } from '../os/index.ts'
 import { Authentication, isProtected } from './authentication.ts'
 import { ByteBudget } from './byte-budget.ts'
 import { Connections } from './connections.ts'
-import { endpointsOf, type LegacyParts } from './endpoints.ts'
+import { buildFacadeEndpoints, type LegacyParts } from './endpoints.ts'
 import type { EnrolHandler } from './enrol-endpoint.ts'
 import { listenError } from './listen-error.ts'
 import { urlsOf } from './listen-urls.ts'
@@ -107,13 +107,13 @@ class HttpFacade implements Facade {
       refusal: this.parts.refusal ?? (() => undefined),
       onRequest: this.parts.onRequest,
       mayBeGuest: this.parts.mayBeGuest,
-      endpoints: endpointsOf(isOpen ? { ...this.parts, legacy: undefined } : this.parts),
+      endpoints: buildFacadeEndpoints(isOpen ? { ...this.parts, legacy: undefined } : this.parts),
       logger,
     })
     const certificate = tls && new (await import('./tls.ts')).Certificate(tls, { clock, logger })
     const server = createServer({ listener, connections, certificate, logger })
     try {
-      await refuseToShadow(host, port)
+      await refusePortShadowing(host, port)
       server.listen({ host, port })
       await once(server, 'listening')
     } catch (cause) {

@@ -4,8 +4,8 @@ import { REFUSALS } from '../contract/index.ts'
 import type { ByteBudget } from './byte-budget.ts'
 import { CALLERS, type Caller } from './caller.ts'
 import type { Connections } from './connections.ts'
-import type { Call } from './endpoint.ts'
-import { clientOf } from './rate-limit.ts'
+import type { EndpointRequest } from './endpoint.ts'
+import { rateLimitKeyOf } from './rate-limit.ts'
 import { Refused } from './reply.ts'
 import { readBody } from './request-body.ts'
 
@@ -18,7 +18,7 @@ interface CallParts {
   readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
 }
 
-export class HttpCall implements Call {
+export class HttpCall implements EndpointRequest {
   caller: Caller = CALLERS.nobody
   private readonly request: IncomingMessage
   private readonly response: ServerResponse
@@ -44,7 +44,7 @@ export class HttpCall implements Call {
   }
 
   get client(): string {
-    return clientOf(this.remoteAddress)
+    return rateLimitKeyOf(this.remoteAddress)
   }
 
   get contentType(): string | undefined {

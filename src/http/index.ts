@@ -11,7 +11,7 @@ export { Connections } from './connections.ts'
 export type { LegacyOptions } from './endpoints.ts'
 export type { EnrolHandler } from './enrol-endpoint.ts'
 export { createFacade, type Facade, type FacadeParts } from './facade.ts'
-export { rememberedToken } from './jwt.ts'
+export { buildUsedTokenEntry } from './jwt.ts'
 export type {
   ExecLease,
   LegacyMesh,
@@ -24,6 +24,6 @@ export { listenError } from './listen-error.ts'
 export { dedupeKeyOf } from './mail-handlers.ts'
 export type { MetricsHandler, MetricsParts } from './metrics-endpoints.ts'
 export { readBody } from './request-body.ts'
-export { TIME_LIMITS } from './server.ts'
+export { HTTP_SERVER_TIMEOUTS } from './server.ts'
 export type { TlsFiles } from './tls.ts'
 export type { WordsHandler } from './words-endpoints.ts'

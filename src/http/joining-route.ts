@@ -2,7 +2,7 @@
 import type { z } from 'zod'
 import { CodedError, type Logger, toCodedError } from '../base/index.ts'
 import type { ErrorBody } from '../contract/index.ts'
-import type { Call } from './endpoint.ts'
+import type { EndpointRequest } from './endpoint.ts'
 import { jsonReply, type Reply } from './reply.ts'
 import { isJsonType, utf8Text } from './request-body.ts'
 
@@ -12,8 +12,8 @@ interface Accepted<Schema extends z.ZodType> {
 }
 
 /** @throws CodedError `http.content_type`, `limit.exceeded`, `wire.malformed` */
-export async function bodyOf<Schema extends z.ZodType>(
-  call: Call,
+export async function readJoinRequestBody<Schema extends z.ZodType>(
+  call: EndpointRequest,
   { bodyBytesMax, request }: Accepted<Schema>,
   what: string,
 ): Promise<z.output<Schema>> {
@@ -24,7 +24,7 @@ export async function bodyOf<Schema extends z.ZodType>(
   throw new CodedError('wire.malformed', { what, reason: `${where}: ${issue?.message ?? 'does not fit'}` })
 }
 
-async function jsonOf(call: Call, max: number): Promise<unknown> {
+async function jsonOf(call: EndpointRequest, max: number): Promise<unknown> {
   if (!isJsonType(call.contentType)) throw new CodedError('http.content_type')
   const body = await call.body(max)
   if (body === 'too-long')
@@ -37,7 +37,7 @@ async function jsonOf(call: Call, max: number): Promise<unknown> {
   }
 }
 
-export function tooOften(waitSeconds: number): Reply {
+export function buildRateLimitedReply(waitSeconds: number): Reply {
   return {
     ...errorReply(new CodedError('enrol.rate_limited')),
     headers: ['retry-after', String(waitSeconds)],
@@ -45,7 +45,7 @@ export function tooOften(waitSeconds: number): Reply {
 }
 
 /** Sends a `CodedError` to the client unchanged. Any other error is a bug, whose message goes only to the log. */
-export function failure(thrown: unknown, logger: Logger): Reply {
+export function buildJoinErrorReply(thrown: unknown, logger: Logger): Reply {
   const error = toCodedError(thrown)
   if (error.code !== 'internal') {
     logger.debug({ code: error.code }, 'a request of a new machine was refused')

@@ -39,7 +39,7 @@ export async function jwtCaller(
   if (endOf(exp) + 999 < clock.wall()) return undefined
   // The token is marked as used before its role is checked, as in the old server, so that every token works at most
   // once.
-  const { key, forgetUnixMs } = rememberedToken(jti, exp)
+  const { key, forgetUnixMs } = buildUsedTokenEntry(jti, exp)
   if (!(await mesh.useOnce(key, forgetUnixMs))) return undefined
   const role = givenRole.trim().toLowerCase()
   return role !== 'nobody' && Object.hasOwn(CALLERS, role) ? CALLERS[role as keyof typeof CALLERS] : undefined
@@ -60,7 +60,7 @@ async function signedPayload(token: string, secret: string): Promise<string | un
 const endOf = (expiresAtSeconds: number): number => (expiresAtSeconds + LEEWAY_SECONDS) * 1000
 
 /** The key under which the mesh remembers a used token, and until when. */
-export function rememberedToken(
+export function buildUsedTokenEntry(
   jti: string,
   expiresAtSeconds: number,
 ): { readonly key: string; readonly forgetUnixMs: UnixMs } {

@@ -4,7 +4,7 @@ import { ROUTE_REFUSALS } from '../contract/index.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { ExecLease, LegacyMesh } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
-import { trimmed } from './trimmed.ts'
+import { trimUnicodeWhitespace } from './trimmed.ts'
 
 type Names = 'grant' | 'renew' | 'release' | 'leases' | 'revoke' | 'quarantine' | 'maintenance'
 
@@ -42,7 +42,7 @@ export function leaseHandlers(mesh: LegacyMesh, clock: Clock): Pick<LegacyHandle
 }
 
 function filled(given: string, blank: ConstructorParameters<typeof Refused>[0]): string {
-  const text = trimmed(given)
+  const text = trimUnicodeWhitespace(given)
   if (text === '') throw new Refused(blank)
   return text
 }

@@ -8,7 +8,7 @@ import {
   type Refusal,
   type ValueOf,
 } from '../contract/index.ts'
-import type { Call, Endpoint } from './endpoint.ts'
+import type { Endpoint, EndpointRequest } from './endpoint.ts'
 import { readJson } from './json-reader.ts'
 import { jsonReply, NO_CONTENT, Refused, type Reply, refusalReply } from './reply.ts'
 import { isJsonType, utf8Text } from './request-body.ts'
@@ -20,7 +20,7 @@ type Body<Of, Without> = Of extends ObjectShape ? ValueOf<Of> : Without
 export type LegacyHandlers = {
   readonly [Name in keyof Routes]: (
     request: Body<Routes[Name]['request'], undefined>,
-    call: Call,
+    call: EndpointRequest,
   ) => Promise<Body<Routes[Name]['answer'], void>>
 }
 
@@ -32,7 +32,7 @@ interface EndpointParts {
 
 export function legacyEndpoint(
   route: LegacyRoute,
-  handler: (request: never, call: Call) => Promise<unknown>,
+  handler: (request: never, call: EndpointRequest) => Promise<unknown>,
   { bodyBytesMax, logger }: EndpointParts,
 ): Endpoint {
   // Unauthenticated routes have a small limit, so that strangers cannot exhaust the memory budget for bodies.
@@ -41,19 +41,19 @@ export function legacyEndpoint(
     method: route.method,
     path: route.path,
     open: route.group === 'open',
-    failure: (thrown) => legacyFailure(thrown, route.refusals, logger),
+    failure: (thrown) => buildLegacyErrorReply(thrown, route.refusals, logger),
     // As in the old server, the body is parsed before the role is checked, so a malformed body gets 400 from any
     // caller.
     answer: async (call) => {
       const request = route.request && (await jsonBody(call, route.request, bytesMax))
       if (!call.caller.groups.has(route.group)) throw new Refused(route.forbidden)
-      const answer = await inTime(handler(request as never, call))
+      const answer = await withHandlerTimeout(handler(request as never, call))
       return answer === undefined ? NO_CONTENT : jsonReply(answer)
     },
   }
 }
 
-async function jsonBody(call: Call, shape: ObjectShape, bytesMax: number): Promise<unknown> {
+async function jsonBody(call: EndpointRequest, shape: ObjectShape, bytesMax: number): Promise<unknown> {
   if (!isJsonType(call.contentType)) throw new Refused(REFUSALS.contentType)
   const body = await call.body(bytesMax)
   if (body === 'too-long') throw new Refused(REFUSALS.bodyTooLarge)
@@ -67,7 +67,7 @@ async function jsonBody(call: Call, shape: ObjectShape, bytesMax: number): Promi
 /**
  * @throws CodedError `operation.timeout` after `LIMITS.facadeHandlerMsMax`. The mesh may still carry out the request.
  */
-export function inTime<Value>(answer: Promise<Value>): Promise<Value> {
+export function withHandlerTimeout<Value>(answer: Promise<Value>): Promise<Value> {
   return new Promise((resolve, reject) => {
     const ms = LIMITS.facadeHandlerMsMax
     const late = setTimeout(
@@ -82,7 +82,7 @@ export function inTime<Value>(answer: Promise<Value>): Promise<Value> {
 const NOT_NOW: ReadonlySet<number> = new Set([429, 499, 502, 503, 504])
 
 /** Maps a mesh error to a legacy response. An error that the route does not list never gets a status that a client would read as the loss of its lease or message. */
-export function legacyFailure(
+export function buildLegacyErrorReply(
   thrown: unknown,
   refusals: Readonly<Record<string, Refusal>>,
   logger: Logger,

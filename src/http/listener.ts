@@ -10,13 +10,13 @@ import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { CodedError, Logger } from '../base/index.ts'
-import { FEATURES, REFUSALS, type RouteName } from '../contract/index.ts'
+import { LEGACY_FEATURES_HEADER, REFUSALS, type RouteName } from '../contract/index.ts'
 import type { Authentication } from './authentication.ts'
 import type { ByteBudget } from './byte-budget.ts'
 import type { Connections } from './connections.ts'
 import type { Endpoint } from './endpoint.ts'
 import { HttpCall } from './http-call.ts'
-import { legacyFailure } from './legacy-endpoint.ts'
+import { buildLegacyErrorReply } from './legacy-endpoint.ts'
 import type { RateLimit } from './rate-limit.ts'
 import { Refused, type Reply, refusalReply } from './reply.ts'
 
@@ -97,7 +97,7 @@ export class Listener {
     } catch (thrown) {
       if (HttpCall.isGone(thrown)) return undefined
       if (thrown instanceof Refused) return thrown.reply
-      return endpoint?.failure(thrown) ?? legacyFailure(thrown, {}, logger)
+      return endpoint?.failure(thrown) ?? buildLegacyErrorReply(thrown, {}, logger)
     }
   }
 
@@ -118,7 +118,7 @@ function requestId({ headers }: IncomingMessage): string {
 
 function send(response: ServerResponse, reply: Reply, id: string, isLast: boolean): void {
   const { status, type, body = '', headers = [] } = reply
-  const all = [REQUEST_ID, id, 'x-populi-feature', FEATURES, ...headers]
+  const all = [REQUEST_ID, id, 'x-populi-feature', LEGACY_FEATURES_HEADER, ...headers]
   if (type !== undefined) all.push('content-type', type)
   if (status !== 204) all.push('content-length', String(Buffer.byteLength(body)))
   if (isLast) all.push('connection', 'close')

@@ -4,7 +4,7 @@ import { checkAttestation } from './attestation.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { LegacyMesh, StoredMessage } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
-import { trimmed } from './trimmed.ts'
+import { trimUnicodeWhitespace } from './trimmed.ts'
 
 const PAGE_DEFAULT = 64
 const PAGE_MAX = 256
@@ -30,7 +30,7 @@ export function mailHandlers(
         if (caller.signedAs !== undefined) await mesh.degrade(caller.signedAs).catch(() => undefined)
         throw refused
       }
-      const key = trimmed(request.idempotency_key ?? '')
+      const key = trimUnicodeWhitespace(request.idempotency_key ?? '')
       const id = await mesh.deliver({
         sender,
         receiver,
@@ -55,7 +55,7 @@ export function mailHandlers(
       max_messages,
       before_message_id: beforeId,
     }) => {
-      const claimer = trimmed(claimer_node_id ?? '')
+      const claimer = trimUnicodeWhitespace(claimer_node_id ?? '')
       if (claimer !== '') {
         const claimed = await mesh.claim(receiver, claimer)
         return { messages: claimed === undefined ? [] : [rowOf(claimed)] }
@@ -65,7 +65,7 @@ export function mailHandlers(
     },
     ack: async ({ receiver_agent_id: receiver, message_id: id }) => mesh.acknowledge(receiver, id),
     claimRenew: async ({ receiver_agent_id: receiver, message_id: id, claimer_node_id }) => {
-      const claimer = trimmed(claimer_node_id)
+      const claimer = trimUnicodeWhitespace(claimer_node_id)
       if (claimer === '') throw new Refused(ROUTE_REFUSALS.claimRenew.claimerBlank)
       await mesh.renewClaim(receiver, id, claimer)
     },
@@ -75,7 +75,7 @@ export function mailHandlers(
 type Sentence = ConstructorParameters<typeof Refused>[0]
 
 function agentId(given: string, blank: Sentence, noDigits: Sentence): string {
-  const id = trimmed(given)
+  const id = trimUnicodeWhitespace(given)
   if (id === '') throw new Refused(blank)
   if (!/^[0-9]+$/.test(id)) throw new Refused(noDigits)
   return id

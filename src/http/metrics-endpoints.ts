@@ -3,7 +3,7 @@ import { type Clock, type Logger, toCodedError } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
 import { REFUSALS, ROUTES } from '../contract/index.ts'
 import { Authentication, type Credentials, isLocalName, isProtected, isRelayed } from './authentication.ts'
-import type { Call, Endpoint } from './endpoint.ts'
+import type { Endpoint, EndpointRequest } from './endpoint.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
 import { jsonReply, Refused, type Reply } from './reply.ts'
 
@@ -26,7 +26,7 @@ export function metricsEndpoints(
   const authentication = new Authentication(parts)
   const endpoint = (
     { method, path }: Pick<Endpoint, 'method' | 'path'>,
-    answer: (call: Call) => Promise<Reply> | Reply,
+    answer: (call: EndpointRequest) => Promise<Reply> | Reply,
   ): Endpoint => ({
     method,
     path,
@@ -59,7 +59,7 @@ const targetOf = (node: string, address: string, scheme: string) => ({
 
 /** @throws Refused 401, 403 */
 async function admit(
-  call: Call,
+  call: EndpointRequest,
   path: string,
   credentials: Credentials,
   authentication: Authentication,

@@ -46,7 +46,7 @@ export class RateLimit {
 }
 
 /** Identifies a client by its IPv4 address or its IPv6 /64 network, because one machine usually has the whole /64. */
-export function clientOf(address: string): string {
+export function rateLimitKeyOf(address: string): string {
   const plain = address.replace(/^::ffff:(?=[\d.]+$)/i, '')
   if (isIPv4(plain)) return plain
   const [head = '', tail] = plain.replace(/%.*$/, '').split('::')

@@ -9,7 +9,7 @@ import type { Connections } from './connections.ts'
 import type { Listener } from './listener.ts'
 import type { Certificate } from './tls.ts'
 
-export const TIME_LIMITS: ServerOptions = {
+export const HTTP_SERVER_TIMEOUTS: ServerOptions = {
   headersTimeout: LIMITS.facadeHeadersMsMax,
   requestTimeout: LIMITS.facadeRequestMsMax,
   keepAliveTimeout: LIMITS.facadeIdleMsMax,
@@ -17,7 +17,7 @@ export const TIME_LIMITS: ServerOptions = {
 }
 
 const OPTIONS: ServerOptions = {
-  ...TIME_LIMITS,
+  ...HTTP_SERVER_TIMEOUTS,
   // Legacy clients may omit the `Host` header.
   requireHostHeader: false,
 }

@@ -3,7 +3,7 @@
  */
 const EDGES = /^[\p{White_Space}]+|[\p{White_Space}]+$/gu
 
-export function trimmed(text: string): string {
+export function trimUnicodeWhitespace(text: string): string {
   const [first = 0, last = 0] = [text.charCodeAt(0), text.charCodeAt(text.length - 1)]
   const isPlain = first > 0x20 && first < 0x80 && last > 0x20 && last < 0x80
   return isPlain ? text : text.replace(EDGES, '')

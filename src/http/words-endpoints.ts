@@ -7,8 +7,8 @@ import {
   type WordsInvite,
   type WordsOpening,
 } from '../contract/index.ts'
-import type { Call, Endpoint } from './endpoint.ts'
-import { bodyOf, failure, tooOften } from './joining-route.ts'
+import type { Endpoint, EndpointRequest } from './endpoint.ts'
+import { buildJoinErrorReply, buildRateLimitedReply, readJoinRequestBody } from './joining-route.ts'
 import { RateLimit } from './rate-limit.ts'
 import { jsonReply } from './reply.ts'
 
@@ -29,25 +29,25 @@ export function wordsEndpoints(parts: {
   const requests = new RateLimit(clock, { perSecond: burst / 60, burst }, LIMITS.enrolAddressesMax)
   const endpoint = (
     { method, path }: Pick<Endpoint, 'method' | 'path'>,
-    answer: (call: Call) => Promise<unknown>,
+    answer: (call: EndpointRequest) => Promise<unknown>,
   ): Endpoint => ({
     method,
     path,
     open: true,
-    failure: (thrown) => failure(thrown, logger),
+    failure: (thrown) => buildJoinErrorReply(thrown, logger),
     answer: async (call) => {
       const waitSeconds = requests.take(call.client)
-      return waitSeconds > 0 ? tooOften(waitSeconds) : jsonReply(await answer(call))
+      return waitSeconds > 0 ? buildRateLimitedReply(waitSeconds) : jsonReply(await answer(call))
     },
   })
   const { words: opening, wordsProof: proof } = ROUTES
   return [
     endpoint(opening, async (call) => {
-      const body = await bodyOf(call, opening, 'request about three words')
+      const body = await readJoinRequestBody(call, opening, 'request about three words')
       return z.encode(opening.answer, words.begin(body, call.remoteAddress))
     }),
     endpoint(proof, async (call) => {
-      const body = await bodyOf(call, proof, 'proof about three words')
+      const body = await readJoinRequestBody(call, proof, 'proof about three words')
       return z.encode(proof.answer, words.confirm(body, call.remoteAddress))
     }),
   ]

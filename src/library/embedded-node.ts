@@ -20,14 +20,14 @@ import {
   choiceKind,
   datedTimeKind,
   durationKind,
-  nameAmong,
-  nearest,
-  valueFrom,
+  findClosestWord,
+  findMatchingName,
+  parseValueOrThrow,
 } from '../base/values/index.ts'
 import { checkFunctionName, type FunctionHandler, jsonText, type OutputReader } from '../exec/index.ts'
 import { ALL_CALLS, FEATURES } from '../features/index.ts'
 import type { OverviewView } from '../features/overview/spec.ts'
-import { unknownKey } from '../node/config/index.ts'
+import { unknownKeyError } from '../node/config/index.ts'
 import {
   type Client,
   CORE_CALLS,
@@ -37,14 +37,14 @@ import {
   type StatusView,
 } from '../node/control/index.ts'
 import {
+  buildTaskWork,
   checkRequestedNode,
   type EmbeddableNode,
   fallbackOf,
   type NewTask,
   startNode,
-  workOf,
 } from '../node/index.ts'
-import { allTaskOptions, optionName, TASK_NAME } from '../node/task-options/index.ts'
+import { allTaskOptions, optionName, TASK_NAME_KIND } from '../node/task-options/index.ts'
 import type { Fallback, Work } from '../task/index.ts'
 import { type CommandResult, type MeshTask, SubmittedMeshTask } from './mesh-task.ts'
 import { flagsOf, type NodeSettings } from './settings.ts'
@@ -214,7 +214,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
     const call =
       asked.on === undefined
         ? asked
-        : { ...asked, on: nameAmong(asked.on, this.running.registry.names()) ?? asked.on }
+        : { ...asked, on: findMatchingName(asked.on, this.running.registry.names()) ?? asked.on }
     const { node, stopped } = this.running
     const { onOutput } = call
     const reader = async (event: RunEvent): Promise<void> => {
@@ -275,8 +275,8 @@ class RunningEmbeddedNode implements EmbeddedNode {
     const { role, forMs } = membership
     return this.control.invite({
       ttlMs,
-      ...(role !== undefined && { role: valueFrom(choiceKind(ROLES), 'role', role) }),
-      ...(forMs !== undefined && { forMs: valueFrom(MEMBERSHIP, 'forMs', forMs) }),
+      ...(role !== undefined && { role: parseValueOrThrow(choiceKind(ROLES), 'role', role) }),
+      ...(forMs !== undefined && { forMs: parseValueOrThrow(MEMBERSHIP, 'forMs', forMs) }),
     })
   }
 
@@ -294,7 +294,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
     const mayRunHere = 'command' in call || functions.has(call.function)
     return {
       work: 'command' in call ? commandWork(call) : functionWork(call),
-      name: call.name === undefined ? undefined : valueFrom(TASK_NAME, 'name', call.name),
+      name: call.name === undefined ? undefined : parseValueOrThrow(TASK_NAME_KIND, 'name', call.name),
       on: call.on,
       channel: 'program',
       demand,
@@ -303,7 +303,9 @@ class RunningEmbeddedNode implements EmbeddedNode {
       ...(!mayRunHere && { fallback: call.fallback ?? 'none' }),
       traceparent: call.traceparent,
       deadlineUnixMs:
-        call.deadline === undefined ? undefined : unixMs(valueFrom(datedTimeKind, 'deadline', call.deadline)),
+        call.deadline === undefined
+          ? undefined
+          : unixMs(parseValueOrThrow(datedTimeKind, 'deadline', call.deadline)),
     }
   }
 }
@@ -357,16 +359,17 @@ function checkedDemand(demand: Demand = {}): Demand {
 
 function functionWork({ function: name, input, timeoutMs }: FunctionCall): Work {
   checkFunctionName(name)
-  const timeout = timeoutMs === undefined ? {} : { timeout_ms: valueFrom(TIMEOUT, 'timeoutMs', timeoutMs) }
+  const timeout =
+    timeoutMs === undefined ? {} : { timeout_ms: parseValueOrThrow(TIMEOUT, 'timeoutMs', timeoutMs) }
   return { function: { name, input_json: jsonText(input, `input of function ${name}`), ...timeout } }
 }
 
 function commandWork({ command: argv, cwd, env = {}, timeoutMs }: CommandCall): Work {
-  return workOf({
+  return buildTaskWork({
     argv,
     cwd,
     env,
-    timeoutMs: timeoutMs === undefined ? undefined : valueFrom(TIMEOUT, 'timeoutMs', timeoutMs),
+    timeoutMs: timeoutMs === undefined ? undefined : parseValueOrThrow(TIMEOUT, 'timeoutMs', timeoutMs),
   })
 }
 
@@ -380,7 +383,7 @@ const TIMEOUT = durationKind({ maxMs: LIMITS.commandTimeoutMsMax, takesMs: true 
  */
 function refuseMisspelt(given: object, known: readonly string[], where: string): void {
   for (const key of Object.keys(given)) {
-    const meant = known.includes(key) ? undefined : nearest(key, known)
-    if (meant !== undefined && !Object.hasOwn(given, meant)) throw unknownKey(key, where, known)
+    const meant = known.includes(key) ? undefined : findClosestWord(key, known)
+    if (meant !== undefined && !Object.hasOwn(given, meant)) throw unknownKeyError(key, where, known)
   }
 }

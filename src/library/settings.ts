@@ -3,7 +3,7 @@
 import type { CodedError } from '../base/index.ts'
 import type { Settings, ValuesOf } from '../base/values/index.ts'
 import { FEATURES, type FeatureSettings } from '../features/index.ts'
-import { allSettings, type ConfigFlags, type SETTINGS, unknownKey } from '../node/config/index.ts'
+import { allSettings, type ConfigFlags, type SETTINGS, unknownKeyError } from '../node/config/index.ts'
 import type { MadeFolder } from '../node/index.ts'
 import * as core from '../node/index.ts'
 
@@ -47,7 +47,7 @@ export const joinNode = (
 export function flagsOf(settings: NodeSettings): ConfigFlags {
   const known = Object.keys(allSettings(FEATURES))
   const unknown = Object.keys(settings).find((name) => !known.includes(name))
-  if (unknown !== undefined) throw unknownKey(unknown, 'the settings of createNode', known)
+  if (unknown !== undefined) throw unknownKeyError(unknown, 'the settings of createNode', known)
   return Object.fromEntries(
     Object.entries(settings).filter(([, value]) => value !== undefined && value !== null),
   )

@@ -1,8 +1,8 @@
 import type { Logger } from '../base/index.ts'
-import { listOf, openSockets } from './sockets.ts'
+import { openSockets, serviceDomainOf } from './sockets.ts'
 
 /** Where a service can be reached: an IPv4 address of this machine, and a port. */
-export interface Place {
+export interface MdnsEndpoint {
   readonly address: string
   readonly port: number
 }
@@ -15,12 +15,12 @@ const TTL_SECONDS = 10
  * @param name the instance name, which everybody on the network can read.
  * @returns a function that stops answering.
  */
-export async function answerSearches(
-  service: { readonly type: string; readonly name: string; readonly places: readonly Place[] },
+export async function answerMdnsQueries(
+  service: { readonly type: string; readonly name: string; readonly places: readonly MdnsEndpoint[] },
   logger: Logger,
 ): Promise<() => void> {
   const { type, name, places } = service
-  const list = listOf(type)
+  const list = serviceDomainOf(type)
   const [instance, host] = [`${name}.${list}`, `${name}.local`]
   const ports = new Map(places.map(({ address, port }) => [address, port]))
   return openSockets(

@@ -1,19 +1,19 @@
 import type { MulticastDns } from 'multicast-dns'
 import type { Logger } from '../base/index.ts'
-import type { Place } from './answer-searches.ts'
-import { listOf, openSockets } from './sockets.ts'
+import type { MdnsEndpoint } from './answer-searches.ts'
+import { openSockets, serviceDomainOf } from './sockets.ts'
 
 /** Queries are repeated, because lost multicast packets are not retransmitted. */
 const ASK_AGAIN_MS = 500
 
 /** Queries on the interfaces with these addresses, and calls `onFound` for each answer, including duplicates. @returns a function that stops the search. */
-export async function searchFor(
+export async function browseMdnsService(
   type: string,
   addresses: readonly string[],
-  onFound: (found: Place, name: string) => void,
+  onFound: (found: MdnsEndpoint, name: string) => void,
   logger: Logger,
 ): Promise<() => void> {
-  const list = listOf(type)
+  const list = serviceDomainOf(type)
   const open = new Set<MulticastDns>()
   const close = await openSockets(
     addresses,

@@ -32,4 +32,4 @@ export async function openSockets(
 }
 
 /** The DNS name under which the instances of a service are listed. */
-export const listOf = (type: string): string => `${type}.local`
+export const serviceDomainOf = (type: string): string => `${type}.local`

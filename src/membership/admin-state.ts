@@ -25,7 +25,7 @@ export const isFrozen = ({ hasFreezeOrder }: AdminState, fleetRole: string | nul
   hasFreezeOrder === true || fleetRole === 'legacy'
 
 /** The reason why running work must end with its present lease. `undefined` when it may continue. */
-export function endOf(adminState: AdminState, now: UnixMs): Blocker | undefined {
+export function runningWorkBlockerOf(adminState: AdminState, now: UnixMs): Blocker | undefined {
   const { isQuarantined, isRetired } = adminState
   if (isQuarantined || isRetired) return blockerOf(adminState)
   return isDrainOver(adminState, now) ? 'maintenance' : undefined

@@ -28,7 +28,7 @@ export class Timer {
   }
 }
 
-export class Agenda {
+export class TimerHeap {
   private readonly heap: Timer[] = []
 
   /** When the next timer is due; infinite without timers. */

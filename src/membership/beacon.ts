@@ -24,12 +24,12 @@ import {
 import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
 import type { Heartbeat } from './gossip.ts'
-import { firstIncarnation, generationOf, isPlausible } from './incarnation.ts'
-import type { Fact } from './member.ts'
+import { firstIncarnation, generationOf, isPlausibleIncarnation } from './incarnation.ts'
+import type { MemberStatusFact } from './member.ts'
 import type { NodeRecord } from './node-record.ts'
 import { heartbeatIntervalMs } from './options.ts'
-import { recordChange } from './record-change.ts'
-import { recordStatement, type SignedRecord } from './signed-record.ts'
+import { diffNodeRecords } from './record-change.ts'
+import { encodeRecordForSigning, type SignedRecord } from './signed-record.ts'
 import type { Table } from './table.ts'
 
 /** The sustained interval between early heartbeats, as a fraction of the regular interval. */
@@ -100,13 +100,13 @@ export class Beacon {
   /** Another node reports that this node is suspect or dead at the incarnation `by`. */
   accused(by: Incarnation): void {
     const own = this.table.self.incarnation
-    if (by < own || !isPlausible(by)) return
+    if (by < own || !isPlausibleIncarnation(by)) return
     this.context.health.worsen(1)
     this.rise(by)
   }
 
   /** Handles this node's row in the table of another node. */
-  listed(row: Fact): void {
+  listed(row: MemberStatusFact): void {
     const { self } = this.table
     const isRight = row.incarnation === self.incarnation && row.status === 'alive'
     if (row.incarnation < self.incarnation || isRight) return
@@ -174,7 +174,7 @@ export class Beacon {
       return record !== undefined && this.introductionsLeft > 0 ? { record } : {}
     const isIntroducing = this.introductionsLeft > 0 || before?.life !== record.life
     const fields =
-      isIntroducing || before === undefined ? undefined : recordChange(before.record, record.record)
+      isIntroducing || before === undefined ? undefined : diffNodeRecords(before.record, record.record)
     if (fields === undefined) return { record }
     return { change: { from: record.version - 1, ...fields, signature: record.signature } }
   }
@@ -186,7 +186,7 @@ export class Beacon {
     const life = generationOf(self.incarnation)
     const version = self.recordVersion + 1
     const record = { ...this.record, record_version: version }
-    const statement = recordStatement(self.peer, life, version, record)
+    const statement = encodeRecordForSigning(self.peer, life, version, record)
     const signed = { peer: self.peer, life, version, record, signature: this.sign(statement) }
     this.table.keepRecord(self, signed, statement.length)
     return signed

@@ -3,7 +3,7 @@
  * health, and the list of effects.
  */
 import type { BootMs, PeerId, Random } from '../base/index.ts'
-import { Agenda, type Timer } from './agenda.ts'
+import { type Timer, TimerHeap } from './agenda.ts'
 import type { MembershipEffect } from './events.ts'
 import { LocalHealth } from './local-health.ts'
 import type { Member } from './member.ts'
@@ -24,7 +24,7 @@ export class Context {
   readonly options: MembershipOptions
   private readonly farOptions: MembershipOptions
   readonly random: Random
-  readonly agenda = new Agenda()
+  readonly agenda = new TimerHeap()
   readonly health: LocalHealth
   readonly ignored = { stranger: 0, stale: 0, foreignRecord: 0, own: 0 }
   now: BootMs

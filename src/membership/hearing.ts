@@ -5,8 +5,8 @@
 import type { Incarnation, PeerId } from '../base/index.ts'
 import type { Context } from './context.ts'
 import type { Evidence, Heartbeat, Leave } from './gossip.ts'
-import { generationOf, isPlausible } from './incarnation.ts'
-import { linkHeard } from './link-faults.ts'
+import { generationOf, isPlausibleIncarnation } from './incarnation.ts'
+import { recordDirectMessage } from './link-faults.ts'
 import type { Member } from './member.ts'
 import type { Records } from './records.ts'
 import type { Suspicions } from './suspicions.ts'
@@ -19,7 +19,7 @@ interface HearingParts {
   readonly suspicions: Suspicions
 }
 
-export class Hearing {
+export class MemberUpdateHandler {
   private readonly context: Context
   private readonly table: Table
   private readonly records: Records
@@ -36,7 +36,7 @@ export class Hearing {
   directly(member: Member, incarnation?: Incarnation): void {
     member.heardAt = this.context.now
     member.lastSeen = this.context.now
-    linkHeard(this.context, member)
+    recordDirectMessage(this.context, member)
     if (incarnation !== undefined && this.speaks(member, incarnation)) this.tellOfDoubt(member)
   }
 
@@ -57,7 +57,7 @@ export class Hearing {
   }
 
   leave(member: Member, { incarnation }: Leave): void {
-    if (!isPlausible(incarnation)) this.context.ignored.stale += 1
+    if (!isPlausibleIncarnation(incarnation)) this.context.ignored.stale += 1
     else if (this.table.learn(member, { incarnation, status: 'left' }, 'leave')) {
       member.lastSeen = this.context.now
       this.suspicions.prober.forget(member)
@@ -67,26 +67,29 @@ export class Hearing {
   suspect(from: Member, peer: PeerId, incarnation: Incarnation, evidence: Evidence): void {
     const member = this.table.other(peer)
     if (member === undefined) return
-    if (!isPlausible(incarnation) || !this.suspicions.suspected(member, incarnation, evidence, from))
+    if (
+      !isPlausibleIncarnation(incarnation) ||
+      !this.suspicions.suspected(member, incarnation, evidence, from)
+    )
       this.context.ignored.stale += 1
   }
 
   dead(from: Member, peer: PeerId, incarnation: Incarnation): void {
     const member = this.table.other(peer)
     if (member === undefined) return
-    if (!isPlausible(incarnation) || !this.suspicions.declaredDead(member, incarnation, from))
+    if (!isPlausibleIncarnation(incarnation) || !this.suspicions.declaredDead(member, incarnation, from))
       this.context.ignored.stale += 1
   }
 
   /** `member` answered `from`, which had probed it for this node. */
   relayed(from: Member, member: Member | undefined, incarnation: Incarnation): void {
-    if (member === undefined || !isPlausible(incarnation)) this.context.ignored.stale += 1
+    if (member === undefined || !isPlausibleIncarnation(incarnation)) this.context.ignored.stale += 1
     else this.table.learn(member, { incarnation, status: 'alive' }, 'told', from.peer)
   }
 
   /** Records the incarnation that `member` reports for itself. @returns whether it is the newest known one. */
   private speaks(member: Member, incarnation: Incarnation): boolean {
-    if (!isPlausible(incarnation) || incarnation < member.incarnation) {
+    if (!isPlausibleIncarnation(incarnation) || incarnation < member.incarnation) {
       this.context.ignored.stale += 1
       return false
     }

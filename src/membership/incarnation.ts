@@ -15,5 +15,5 @@ export const firstIncarnation = (life: number): Incarnation => incarnation(life 
 export const generationOf = (value: Incarnation): number => Math.floor(value / REFUTATIONS_PER_GENERATION)
 
 /** Whether a node can have had this incarnation and can still refute it. A correct node never sends any other. */
-export const isPlausible = (value: Incarnation): boolean =>
+export const isPlausibleIncarnation = (value: Incarnation): boolean =>
   value >= REFUTATIONS_PER_GENERATION && generationOf(value) < GENERATIONS_MAX - 1

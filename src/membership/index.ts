@@ -4,7 +4,14 @@
  * out. Read `member.ts` first, then `suspicions.ts`.
  */
 
-export { type AdminState, type Blocker, blockerOf, endOf, isDrainOver, isFrozen } from './admin-state.ts'
+export {
+  type AdminState,
+  type Blocker,
+  blockerOf,
+  isDrainOver,
+  isFrozen,
+  runningWorkBlockerOf,
+} from './admin-state.ts'
 export { ClockCheck, type ClockSample } from './clock-check.ts'
 export type {
   LinkFault,

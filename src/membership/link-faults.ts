@@ -16,12 +16,12 @@ import type { Member } from './member.ts'
 import type { Probe } from './probe.ts'
 
 /** The member answered the probe directly. */
-export function linkWorks(context: Context, member: Member): void {
+export function clearLinkFault(context: Context, member: Member): void {
   tell(context, member, undefined)
 }
 
 /** The member answered only other nodes. */
-export function linkFailed(context: Context, member: Member, probe: Probe): void {
+export function recordLinkFailure(context: Context, member: Member, probe: Probe): void {
   probe.faults += 1
   const { linkFaultProbes } = context.options
   if (probe.faults < linkFaultProbes) return
@@ -32,7 +32,7 @@ export function linkFailed(context: Context, member: Member, probe: Probe): void
 }
 
 /** A message arrived directly from the member. */
-export function linkHeard(context: Context, member: Member): void {
+export function recordDirectMessage(context: Context, member: Member): void {
   if (member.linkFault === 'both') tell(context, member, 'to_peer')
 }
 

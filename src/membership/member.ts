@@ -25,7 +25,7 @@ import type { RoundTrip } from './rtt.ts'
 import type { SignedRecord } from './signed-record.ts'
 import type { Suspicion } from './suspicion.ts'
 
-export interface Fact {
+export interface MemberStatusFact {
   readonly incarnation: Incarnation
   readonly status: Exclude<MemberStatus, 'unseen'>
 }
@@ -34,7 +34,7 @@ const RANK: Readonly<Record<MemberStatus, number>> = { unseen: 0, alive: 1, susp
 
 /** Whether `fact` overrules the known one. */
 export function overrules(
-  fact: Fact,
+  fact: MemberStatusFact,
   known: { readonly incarnation: Incarnation; readonly status: MemberStatus },
 ): boolean {
   if (fact.incarnation !== known.incarnation) return fact.incarnation > known.incarnation

@@ -23,7 +23,7 @@ import type {
   MemberView,
 } from './events.ts'
 import type { GossipMessage } from './gossip.ts'
-import { Hearing } from './hearing.ts'
+import { MemberUpdateHandler } from './hearing.ts'
 import type { Member } from './member.ts'
 import type { MembershipOptions } from './options.ts'
 import { Records, type VerifyRecord } from './records.ts'
@@ -61,7 +61,7 @@ export class Membership {
   private readonly relays: Relays
   private readonly records: Records
   private readonly beacon: Beacon
-  private readonly hearing: Hearing
+  private readonly hearing: MemberUpdateHandler
   private readonly antiEntropy: AntiEntropy
   private connections = 0
   private hasLeft = false
@@ -81,7 +81,7 @@ export class Membership {
     this.records = new Records(context, table, init.verifyRecord)
     this.beacon = new Beacon(context, table, init.life, init.signRecord)
     const { beacon, records, suspicions } = this
-    this.hearing = new Hearing({ context, table, records, suspicions })
+    this.hearing = new MemberUpdateHandler({ context, table, records, suspicions })
     this.antiEntropy = new AntiEntropy({ context, table, beacon, records, suspicions })
   }
 

@@ -13,7 +13,7 @@
  * peers, with as many streams, where libp2p allows 300 connections).
  */
 import { type PeerId, present } from '../base/index.ts'
-import { mix } from './peer-hash.ts'
+import { mixHashBits } from './peer-hash.ts'
 
 /** The golden ratio in 32 bits. Multiplying a ring's number by it gives well-spread salts. */
 const SALT = 0x9e3779b9
@@ -62,7 +62,7 @@ function laidOut(peers: readonly Place[], ring: number): Uint16Array {
   const positions = peers.map(({ peer, hash }, index) => ({
     peer,
     index,
-    at: mix(hash ^ Math.imul(ring + 1, SALT)),
+    at: mixHashBits(hash ^ Math.imul(ring + 1, SALT)),
   }))
   positions.sort((one, other) => one.at - other.at || (one.peer < other.peer ? -1 : 1))
   return Uint16Array.from(positions, ({ index }) => index)

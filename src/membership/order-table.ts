@@ -25,7 +25,7 @@ import {
 } from './order.ts'
 
 /**
- * - `news`: the order is in force now.
+ * - `new`: the order is in force now.
  * - `known`: it was in force already.
  * - `outranked`: another order of the same time is stricter, or the issuer is expelled.
  * - `older`: a later order is in force, so this one is an old message.

@@ -10,11 +10,11 @@ import type { PeerId } from '../base/index.ts'
 export function peerHash(peer: PeerId): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < peer.length; at += 1) hash = Math.imul(hash ^ peer.charCodeAt(at), 0x01000193)
-  return mix(hash)
+  return mixHashBits(hash)
 }
 
 /** The finalizer of MurmurHash3: each bit of `value` changes half of the result's bits. Unsigned 32 bits. */
-export function mix(value: number): number {
+export function mixHashBits(value: number): number {
   let hash = value
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)

@@ -9,7 +9,7 @@
  * A member that is suspected, or that has just connected or disconnected, is also probed out of turn. There is never more than
  * one probe of a member at a time. `suspicions.ts` decides what the result means for the member.
  *
- * A late answer to a failed probe still counts as contact, through `Hearing.directly`.
+ * A late answer to a failed probe still counts as contact, through `MemberUpdateHandler.directly`.
  */
 import { bootMs } from '../base/index.ts'
 import { Timer } from './agenda.ts'

@@ -9,7 +9,7 @@
  *
  * Two values are equal when their canonical encodings are, because the encoding is signed and sent.
  */
-import { CodedError, conform, encode, LIMITS } from '../base/index.ts'
+import { CodedError, encode, LIMITS, validateDecoded } from '../base/index.ts'
 import { type NodeRecord, nodeRecordSchema } from './node-record.ts'
 
 /** The difference between two records of the same node. */
@@ -21,7 +21,7 @@ interface FieldChanges {
 }
 
 /** @returns `undefined` when the whole `next` is not larger than its change, or when the change exceeds its limits. */
-export function recordChange(old: NodeRecord, next: NodeRecord): FieldChanges | undefined {
+export function diffNodeRecords(old: NodeRecord, next: NodeRecord): FieldChanges | undefined {
   const before = new Map(fieldsOf(old))
   const after = new Map(fieldsOf(next))
   const set = Object.fromEntries([...after].filter(([name, value]) => !isSame(before.get(name), value)))
@@ -35,13 +35,13 @@ export function recordChange(old: NodeRecord, next: NodeRecord): FieldChanges | 
  * Applies a change to `old`. @throws CodedError `wire.malformed` when the result is no node record, or a field is both
  * set and unset.
  */
-export function applyChange(old: NodeRecord, { set, unset }: FieldChanges): NodeRecord {
+export function applyRecordChange(old: NodeRecord, { set, unset }: FieldChanges): NodeRecord {
   const gone = new Set(unset)
   for (const name of Object.keys(set))
     if (gone.has(name))
       throw new CodedError('wire.malformed', { what: 'record change', reason: `${name} is set and unset` })
   const kept = fieldsOf(old).filter(([name]) => !gone.has(name))
-  return conform(nodeRecordSchema, { ...Object.fromEntries(kept), ...set }, 'record change')
+  return validateDecoded(nodeRecordSchema, { ...Object.fromEntries(kept), ...set }, 'record change')
 }
 
 /** Leaves out fields that are `undefined`, because they are not sent. */

@@ -9,8 +9,8 @@ import type { Context } from './context.ts'
 import type { RecordChange } from './gossip.ts'
 import { generationOf } from './incarnation.ts'
 import type { Member } from './member.ts'
-import { applyChange } from './record-change.ts'
-import { recordStatement, type SignedRecord } from './signed-record.ts'
+import { applyRecordChange } from './record-change.ts'
+import { encodeRecordForSigning, type SignedRecord } from './signed-record.ts'
 import type { Table } from './table.ts'
 
 export type VerifyRecord = (peer: PeerId, statement: Uint8Array, signature: Uint8Array) => boolean
@@ -40,7 +40,7 @@ export class Records {
       ignored.stale += 1
       return
     }
-    const statement = recordStatement(peer, life, version, record)
+    const statement = encodeRecordForSigning(peer, life, version, record)
     const isItsOwn = record.id === member.nodeId && (record.peer_id ?? peer) === peer
     if (!isItsOwn || !this.verify(peer, statement, signature)) {
       ignored.foreignRecord += 1
@@ -53,7 +53,7 @@ export class Records {
   /** Applies a change to the record that this node has. */
   change(member: Member, { from, set, unset, signature }: RecordChange): void {
     const { record: known } = member
-    // A node without the previous version asks for the whole record (`Hearing.heartbeat`).
+    // A node without the previous version asks for the whole record (`MemberUpdateHandler.heartbeat`).
     if (known === undefined || known.version !== from) return
     const { peer, life } = known
     try {
@@ -61,7 +61,7 @@ export class Records {
         peer,
         life,
         version: from + 1,
-        record: applyChange(known.record, { set, unset }),
+        record: applyRecordChange(known.record, { set, unset }),
         signature,
       })
     } catch (thrown) {

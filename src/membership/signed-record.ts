@@ -28,6 +28,11 @@ export type SignedRecord = Readonly<z.output<typeof signedRecordSchema>>
  * The bytes that are signed. To check a signature, a node creates them again from the decoded record; version 0.1 does
  * so too.
  */
-export function recordStatement(peer: PeerId, life: number, version: number, record: NodeRecord): Uint8Array {
+export function encodeRecordForSigning(
+  peer: PeerId,
+  life: number,
+  version: number,
+  record: NodeRecord,
+): Uint8Array {
   return encode(['populi node record 1', peer, life, version, record], 0)
 }

@@ -87,6 +87,6 @@ export class Suspicion {
 }
 
 /** The minimum suspicion timeout in a mesh with this many members. */
-export function leastSuspicionMs(options: MembershipOptions, members: number): number {
+export function minSuspicionTimeoutMs(options: MembershipOptions, members: number): number {
   return options.suspicionMs * Math.max(1, Math.log10(members))
 }

@@ -22,11 +22,11 @@ import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
 import type { ChangeCause } from './events.ts'
 import type { Evidence } from './gossip.ts'
-import { linkFailed, linkWorks } from './link-faults.ts'
+import { clearLinkFault, recordLinkFailure } from './link-faults.ts'
 import type { Member } from './member.ts'
 import type { Probe } from './probe.ts'
 import { type ProbeOutcomes, Prober } from './prober.ts'
-import { leastSuspicionMs, Suspicion } from './suspicion.ts'
+import { minSuspicionTimeoutMs, Suspicion } from './suspicion.ts'
 import type { Table } from './table.ts'
 
 /** The maximum number of simultaneous probes of members that are not neighbours. Each needs a connection of its own. */
@@ -50,7 +50,7 @@ export class Suspicions implements ProbeOutcomes {
   }
 
   answered(member: Member, probe: Probe): void {
-    linkWorks(this.context, member)
+    clearLinkFault(this.context, member)
     // The accusation came after the ping had been sent, so the member may not know of it.
     if (!probe.isAccusing) this.tell(member)
   }
@@ -63,7 +63,7 @@ export class Suspicions implements ProbeOutcomes {
 
   answeredOthers(member: Member, probe: Probe): void {
     if (!member.isNeighbour) return
-    linkFailed(this.context, member, probe)
+    recordLinkFailure(this.context, member, probe)
     if (probe.faults < this.context.options.linkFaultProbes) this.prober.start(member)
   }
 
@@ -83,10 +83,10 @@ export class Suspicions implements ProbeOutcomes {
     if (!this.isFresh(member, incarnation))
       this.table.learn(member, { incarnation, status: 'suspect' }, 'told', by.peer)
     const suspicion = this.doubt(member)
-    const isUpdate = by.isThere && suspicion.accuse(by.peer, evidence)
+    const isNew = by.isThere && suspicion.accuse(by.peer, evidence)
     this.arm(member, suspicion)
     if (member.isNeighbour) this.prober.start(member)
-    return isUpdate
+    return isNew
   }
 
   /** Handles a report that `by` received no refutation in time and declared `member` dead. @returns whether the report is new. */
@@ -256,7 +256,7 @@ export class Suspicions implements ProbeOutcomes {
   }
 
   private leastMs(member: Member): number {
-    return leastSuspicionMs(this.context.timeoutWith(member), this.table.thereCount)
+    return minSuspicionTimeoutMs(this.context.timeoutWith(member), this.table.thereCount)
   }
 
   private die(member: Member, incarnation: Incarnation, cause: ChangeCause, by?: Member['peer']): void {

@@ -16,8 +16,8 @@ import { LIMITS, type PeerId } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 import type { Beacon } from './beacon.ts'
 import type { Context } from './context.ts'
-import { generationOf, isPlausible } from './incarnation.ts'
-import { type Fact, type Member, overrules } from './member.ts'
+import { generationOf, isPlausibleIncarnation } from './incarnation.ts'
+import { type Member, type MemberStatusFact, overrules } from './member.ts'
 import { syncIntervalMs } from './options.ts'
 import type { Records } from './records.ts'
 import type { Row, Rows, StreamMessage, Sync } from './stream-messages.ts'
@@ -103,7 +103,7 @@ export class AntiEntropy {
   private merge(from: Member, row: Row): boolean {
     const member = this.table.other(row.peer)
     if (member === undefined) return false
-    if (!isPlausible(row.incarnation)) {
+    if (!isPlausibleIncarnation(row.incarnation)) {
       this.context.ignored.stale += 1
       return false
     }
@@ -177,7 +177,7 @@ function rowOf(member: Member): Row {
 function isNewerThan(member: Member, row: Row | undefined): boolean {
   if (row === undefined) return true
   const { status, incarnation } = rowOf(member)
-  const own: Fact = { status, incarnation }
+  const own: MemberStatusFact = { status, incarnation }
   if (overrules(own, row)) return true
   return member.isThere && incarnation === row.incarnation && member.recordVersion > row.recordVersion
 }

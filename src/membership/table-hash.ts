@@ -10,7 +10,7 @@
  * Rejected: XOR, under which two equal changes cancel each other, and a tree of hashes, which would have a depth of two at this size.
  */
 import type { Member } from './member.ts'
-import { mix } from './peer-hash.ts'
+import { mixHashBits } from './peer-hash.ts'
 import { BUCKETS } from './stream-messages.ts'
 
 const SALTS = [0x243f6a88, 0x85a308d3] as const
@@ -64,12 +64,12 @@ export function bucketOf(member: Member): number {
 function digest(member: Member, salt: number): number {
   const { incarnation } = member
   if (incarnation === 0) return 0
-  const adminState = member.isThere ? 1 : member.status === 'dead' ? 2 : 3
+  const statusCode = member.isThere ? 1 : member.status === 'dead' ? 2 : 3
   const words = [
     incarnation / 2 ** 32,
     incarnation % 2 ** 32,
-    adminState,
+    statusCode,
     member.isThere ? member.recordVersion : 0,
   ]
-  return words.reduce((hash, word) => mix(hash ^ mix(word + salt)), member.hash ^ salt)
+  return words.reduce((hash, word) => mixHashBits(hash ^ mixHashBits(word + salt)), member.hash ^ salt)
 }

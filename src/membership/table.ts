@@ -8,7 +8,7 @@ import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
 import type { ChangeCause, MemberRoster, MemberStatus } from './events.ts'
 import { generationOf } from './incarnation.ts'
-import { type Fact, Member, overrules } from './member.ts'
+import { Member, type MemberStatusFact, overrules } from './member.ts'
 import { Rings } from './neighbours.ts'
 import type { SignedRecord } from './signed-record.ts'
 import { TableHash } from './table-hash.ts'
@@ -47,11 +47,11 @@ export class Table {
   }
 
   /** Applies `fact` if it overrules the member's current state. @returns whether it was applied. */
-  learn(member: Member, fact: Fact, cause: ChangeCause, by?: PeerId): boolean {
+  learn(member: Member, fact: MemberStatusFact, cause: ChangeCause, by?: PeerId): boolean {
     if (!overrules(fact, member)) return false
     const from = member.isForgotten ? 'unseen' : member.status
     const wasThere = member.isThere
-    if (generationOf(fact.incarnation) > generationOf(member.incarnation)) startIncarnation(member)
+    if (generationOf(fact.incarnation) > generationOf(member.incarnation)) startGeneration(member)
     if (fact.incarnation > member.incarnation)
       member.busyUntil = bootMs(this.context.now + this.context.options.busyMs)
     if (fact.incarnation > member.incarnation || !isDoubt(fact.status)) this.endDoubt(member)
@@ -193,7 +193,7 @@ export class Table {
 const isDoubt = (status: MemberStatus): boolean => status === 'suspect' || status === 'alive'
 
 /** Resets the state that belongs to the member's previous generation. */
-function startIncarnation(member: Member): void {
+function startGeneration(member: Member): void {
   member.record = undefined
   member.sequence = 0
   member.lastPing = 0

@@ -7,10 +7,10 @@ import { CODE_P2P, type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { CodedError, LIMITS, type PeerId } from '../base/index.ts'
 import { kindOfInterface } from '../os/index.ts'
 import type { InterfaceTable } from './interfaces/index.ts'
-import { pathOf } from './link-path.ts'
+import { classifyLinkPath } from './link-path.ts'
 
 /** @throws CodedError `input.invalid` unless `text` is a TCP multiaddr. */
-export function listenAddress(text: string, field: string): Multiaddr {
+export function parseListenAddress(text: string, field: string): Multiaddr {
   const address = parsed(text)
   if (address !== undefined && isTcp(address)) return address
   throw new CodedError('input.invalid', {
@@ -23,7 +23,7 @@ export function listenAddress(text: string, field: string): Multiaddr {
 /**
  * Returns the address of `peer` with `/p2p/ID` at its end, or `undefined` when it is malformed or names another peer.
  */
-export function addressOfPeer(peer: PeerId, text: string): Multiaddr | undefined {
+export function parsePeerAddress(peer: PeerId, text: string): Multiaddr | undefined {
   const address = parsed(text)
   if (address === undefined || !isTcp(address)) return undefined
   const named = address.getComponents().findLast(({ code }) => code === CODE_P2P)?.value
@@ -35,7 +35,7 @@ export function addressOfPeer(peer: PeerId, text: string): Multiaddr | undefined
  * Selects the addresses to announce. A node that listens on every interface also has loopback and link-local addresses,
  * which from another machine lead nowhere or to another node. They are announced only if there are no others.
  */
-export function announced(addresses: Multiaddr[]): Multiaddr[] {
+export function preferReachableAddresses(addresses: Multiaddr[]): Multiaddr[] {
   const reachable = addresses.filter(leadsHere)
   return reachable.length > 0 ? reachable : addresses
 }
@@ -47,22 +47,22 @@ const leadsHere = (address: Multiaddr): boolean => !isLoopback(address) && !isLi
  * Selects the addresses to announce from `all`. The configured `further` addresses are all kept, because they may belong to a router, and
  * come first, because other nodes read only a limited number of addresses.
  */
-export function announcedWith(
+export function selectAnnouncedAddresses(
   further: readonly string[],
   all: Multiaddr[],
   interfaces?: InterfaceTable,
 ): Multiaddr[] {
-  if (further.length === 0) return announced(stillThere(all, interfaces))
-  const wanted = new Set(further.map((text) => withoutPeer(text)))
-  const given = new Map(all.map((address) => [withoutPeer(address), address]))
-  const others = all.filter((address) => !wanted.has(withoutPeer(address)))
+  if (further.length === 0) return preferReachableAddresses(dropStaleAddresses(all, interfaces))
+  const wanted = new Set(further.map((text) => stripPeerId(text)))
+  const given = new Map(all.map((address) => [stripPeerId(address), address]))
+  const others = all.filter((address) => !wanted.has(stripPeerId(address)))
   return [
     ...[...given].flatMap(([text, address]) => (wanted.has(text) ? [address] : [])),
-    ...stillThere(others, interfaces).filter(leadsHere),
+    ...dropStaleAddresses(others, interfaces).filter(leadsHere),
   ]
 }
 
-export const withoutPeer = (address: Multiaddr | string): string =>
+export const stripPeerId = (address: Multiaddr | string): string =>
   multiaddr(address).decapsulateCode(CODE_P2P).toString()
 
 /** Host and port of a TCP multiaddr; `undefined` for any other text. */
@@ -78,10 +78,10 @@ export const tcpAddress = (host: string, port: number): string =>
   `/${{ 4: 'ip4', 6: 'ip6' }[isIP(host)] ?? 'dns'}/${host}/tcp/${port}`
 
 /** Whether a peer with these addresses is known to run on another machine. */
-export function isElsewhere(addresses: readonly string[]): boolean {
+export function isOnOtherMachine(addresses: readonly string[]): boolean {
   const hosts = addresses.flatMap((text) => endpointOf(text)?.host ?? []).filter((host) => isIP(host) !== 0)
   const isHere = (remote: string): boolean =>
-    pathOf({ remote, local: undefined, isRelayed: false }) === 'loopback'
+    classifyLinkPath({ remote, local: undefined, isRelayed: false }) === 'loopback'
   return hosts.length > 0 && !hosts.some(isHere)
 }
 
@@ -90,7 +90,7 @@ export function isElsewhere(addresses: readonly string[]): boolean {
  * Otherwise a node that listens on one address would keep announcing it after a VPN has assigned another. Loopback addresses are kept,
  * because the whole range works on every machine, whatever the interface lists.
  */
-export function stillThere(
+export function dropStaleAddresses(
   addresses: Multiaddr[],
   interfaces: InterfaceTable = networkInterfaces(),
 ): Multiaddr[] {

@@ -30,7 +30,7 @@ interface Candidate {
  * has lost the one in use, unless both sides dialled at the same time. A new outbound connection only means that the peer's dial finished
  * first.
  */
-export function replaces(
+export function shouldReplaceConnection(
   inUse: Candidate,
   direction: 'inbound' | 'outbound',
   simultaneousMs: number,

@@ -10,12 +10,12 @@
  */
 import { Duplex } from 'node:stream'
 import type { Stream } from '@libp2p/interface'
-import { CodedError, countPassingBytes, KiB, LIMITS } from '../base/index.ts'
+import { CodedError, countStreamedBytes, KiB, LIMITS } from '../base/index.ts'
 import type { ActiveStreams } from './active-streams.ts'
 import type { Traffic } from './counters.ts'
 import { joinParts } from './parts.ts'
 import type { WindowPool } from './window-pool.ts'
-import type { Writer, WriteTurns } from './write-turns.ts'
+import type { Writer, WriteScheduler } from './write-turns.ts'
 
 const KINDS = { data: 1, credit: 2, end: 3 } as const
 const HEADER_BYTES = 5
@@ -29,16 +29,16 @@ interface Write {
 }
 
 /** State shared by the streams of one connection. `pool` is shared by the whole node. */
-export interface StreamShares {
+export interface SharedStreamState {
   readonly pool: WindowPool
-  readonly turns: WriteTurns
+  readonly turns: WriteScheduler
   readonly active: ActiveStreams
   readonly traffic: Traffic
 }
 
 export class ByteStream extends Duplex implements Writer {
   private readonly stream: Stream
-  private readonly shares: StreamShares
+  private readonly shares: SharedStreamState
   /** The receive window: the maximum bytes that the other side may have sent and this side not yet read. Reserved in `pool`. */
   private window: number = LIMITS.streamWindowBytesMin
   /** Bytes that the other side may still send. */
@@ -54,7 +54,7 @@ export class ByteStream extends Duplex implements Writer {
   private waiting: Write | undefined
 
   /** @param shares the caller has reserved the minimum window in its `pool`. The stream releases its window when it is destroyed. */
-  constructor(stream: Stream, shares: StreamShares) {
+  constructor(stream: Stream, shares: SharedStreamState) {
     super({ readableHighWaterMark: UNREAD_BYTES, writableHighWaterMark: LIMITS.streamWindowBytesMin })
     this.stream = stream
     this.shares = shares
@@ -103,7 +103,7 @@ export class ByteStream extends Duplex implements Writer {
   }
 
   private onBytes(chunk: Uint8Array): void {
-    countPassingBytes('in', chunk.length)
+    countStreamedBytes('in', chunk.length)
     this.shares.traffic.bytesReceived += chunk.length
     const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
     let at = 0
@@ -191,7 +191,7 @@ export class ByteStream extends Duplex implements Writer {
     const header = Buffer.allocUnsafe(HEADER_BYTES)
     header.writeUInt32BE(value, header.writeUInt8(KINDS[kind]))
     const frame = joinParts([header, ...data])
-    countPassingBytes('out', frame.length)
+    countStreamedBytes('out', frame.length)
     this.shares.traffic.bytesSent += frame.length
     try {
       return this.stream.send(frame)

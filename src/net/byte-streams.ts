@@ -6,7 +6,7 @@ import type { Duplex } from 'node:stream'
 import type { Connection, Stream } from '@libp2p/interface'
 import { CodedError, LIMITS, type PeerId, type ScopeId } from '../base/index.ts'
 import { ActiveStreams } from './active-streams.ts'
-import { ByteStream, type StreamShares } from './byte-stream.ts'
+import { ByteStream, type SharedStreamState } from './byte-stream.ts'
 import type { Traffic } from './counters.ts'
 import type { Host } from './host.ts'
 import { peerIdOf } from './identity.ts'
@@ -24,7 +24,7 @@ export class ByteStreams {
   private readonly protocol: string
   private readonly traffic: Traffic
   private readonly pool = new WindowPool()
-  private readonly shares = new WeakMap<Connection, StreamShares>()
+  private readonly shares = new WeakMap<Connection, SharedStreamState>()
   private handler: StreamHandler | undefined
 
   constructor(links: LinkTable, scopeId: ScopeId, traffic: Traffic) {

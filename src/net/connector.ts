@@ -13,7 +13,7 @@
  * unanswered query takes seconds, in which a restarted peer would not be found.
  */
 import { type BootMs, type Clock, LIMITS, type Logger, type PeerId, type Random } from '../base/index.ts'
-import { addressOfPeer } from './addresses.ts'
+import { parsePeerAddress } from './addresses.ts'
 import { isChooser } from './arbitration.ts'
 import { backoffMs } from './backoff.ts'
 import type { Counters } from './counters.ts'
@@ -290,7 +290,7 @@ export class Connector {
 
   private usable(peer: PeerId, addresses: readonly string[]): readonly string[] {
     const usable = addresses
-      .map((text) => addressOfPeer(peer, text)?.toString())
+      .map((text) => parsePeerAddress(peer, text)?.toString())
       .filter((text) => text !== undefined)
     const ignored = addresses.length - usable.length
     if (ignored > 0) {

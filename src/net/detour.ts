@@ -21,7 +21,7 @@ export interface Detour {
 }
 
 /** Returns `undefined` unless a VPN has taken over the LAN route to `host`. Sends no packets. */
-export async function detourTo(
+export async function detectVpnDetour(
   host: string,
   interfaces: InterfaceTable = networkInterfaces(),
   localTowards: (host: string) => Promise<string | undefined> = localAddressTowards,

@@ -8,9 +8,9 @@ import type { Libp2p } from '@libp2p/interface'
 import { type TCPOptions, tcp } from '@libp2p/tcp'
 import { getNetConfig } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { type CodedError, toCodedError, trySideBySide } from '../base/index.ts'
+import { type CodedError, raceStaggered, toCodedError } from '../base/index.ts'
 import { nearestFirst } from './nearness.ts'
-import { connectThrough, type Route, routesTo } from './proxy/index.ts'
+import { connectThroughProxy, type Route, routesTo } from './proxy/index.ts'
 import type { NetSettings } from './settings.ts'
 
 type TransportFactory = ReturnType<typeof tcp>
@@ -59,7 +59,7 @@ export class Dialler {
       this.addProxying(transport as unknown as Connecting)
       const dial = transport.dial.bind(transport)
       transport.dial = (given, init) =>
-        trySideBySide(
+        raceStaggered(
           (this.addresses.get(given.toString()) ?? [given]).flatMap((address) =>
             routesTo(getNetConfig(address).host, this.proxy).map((route) => ({ address, route })),
           ),
@@ -99,7 +99,7 @@ export class Dialler {
       if (route === undefined) return direct(address, options)
       const { host, port = 0 } = getNetConfig(address)
       try {
-        const socket = await connectThrough(route, { host, port }, options.signal)
+        const socket = await connectThroughProxy(route, { host, port }, options.signal)
         this.proxyFault = undefined
         return socket
       } catch (thrown) {

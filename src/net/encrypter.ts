@@ -20,7 +20,7 @@ import { noise } from '@libp2p/noise'
 
 const makeNoise = noise()
 
-export function encrypter(...components: Parameters<typeof makeNoise>): ConnectionEncrypter {
+export function createNoiseEncrypter(...components: Parameters<typeof makeNoise>): ConnectionEncrypter {
   const inner = makeNoise(...components)
   useKeyObjects(inner)
   const { secureInbound, secureOutbound } = inner

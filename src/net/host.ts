@@ -9,12 +9,12 @@ import { type KadDHT, passthroughMapper } from '@libp2p/kad-dht'
 import { type Ping, ping } from '@libp2p/ping'
 import { createLibp2p } from 'libp2p'
 import { LIMITS, type ScopeId } from '../base/index.ts'
-import { announcedWith } from './addresses.ts'
+import { selectAnnouncedAddresses } from './addresses.ts'
 import type { Dialler } from './dialler.ts'
-import { encrypter } from './encrypter.ts'
+import { createNoiseEncrypter } from './encrypter.ts'
 import { Listeners } from './listeners.ts'
 import { kadOnDemand } from './locate.ts'
-import { muxer } from './muxer.ts'
+import { createYamuxMuxer } from './muxer.ts'
 import { nearestFirst } from './nearness.ts'
 import { gossipTopic, kadProtocol, servicePrefix } from './protocols.ts'
 import type { NetSettings } from './settings.ts'
@@ -49,14 +49,14 @@ export function createHost(init: HostInit): Promise<Host> {
     addresses: {
       listen: [...init.listen],
       appendAnnounce: [...init.announce],
-      announceFilter: (all) => announcedWith(init.announce, all),
+      announceFilter: (all) => selectAnnouncedAddresses(init.announce, all),
     },
     // By default a socket without traffic for two minutes is closed. Here `link-monitor.ts` closes idle connections.
     transports: [
       init.dialler.transport({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0 }),
     ],
-    connectionEncrypters: [encrypter],
-    streamMuxers: [muxer],
+    connectionEncrypters: [createNoiseEncrypter],
+    streamMuxers: [createYamuxMuxer],
     connectionGater: init.gate,
     connectionManager: {
       addressSorter: nearestFirst,

@@ -11,7 +11,7 @@
  * of a peer comes before its `connected` event.
  */
 import type { Stream } from '@libp2p/interface'
-import { assert, CodedError, countPassingBytes } from '../base/index.ts'
+import { assert, CodedError, countStreamedBytes } from '../base/index.ts'
 import type { Traffic } from './counters.ts'
 import { encodeCredit, FrameParser, type FrameViolation, frameCost } from './frame.ts'
 import type { ReceiveWindow } from './receive-window.ts'
@@ -76,7 +76,7 @@ export class InboundStream {
 
   private onBytes(chunk: Uint8Array): void {
     if (this.isClosed) return
-    countPassingBytes('in', chunk.byteLength)
+    countStreamedBytes('in', chunk.byteLength)
     const { messages, violation } = this.parser.push(chunk)
     this.init.traffic.messagesReceived += messages.length
     this.init.traffic.bytesReceived += chunk.byteLength

@@ -6,7 +6,7 @@ import type { LinkEnds } from './link-path.ts'
 const CIRCUIT = '/p2p-circuit'
 
 /** Returns `undefined` for a connection without an IP address at the other end. */
-export function endsOf(connection: Connection): LinkEnds | undefined {
+export function readLinkEnds(connection: Connection): LinkEnds | undefined {
   const { remoteAddr } = connection
   const isRelayed = remoteAddr.toString().includes(CIRCUIT)
   if (!isNetworkAddress(remoteAddr)) return undefined

@@ -43,7 +43,7 @@ const PRIVATE = blockList(
 /** Whether the address is from a range that only overlays use. False for a host name. */
 export const isOverlayAddress = (host: string): boolean => isIP(host) !== 0 && contains(OVERLAY, host)
 
-export function pathOf(ends: LinkEnds, interfaces: InterfaceTable = networkInterfaces()): LinkPath {
+export function classifyLinkPath(ends: LinkEnds, interfaces: InterfaceTable = networkInterfaces()): LinkPath {
   if (ends.isRelayed) return 'relayed'
   const remote = plain(ends.remote)
   const local = ends.local === undefined ? undefined : plain(ends.local)

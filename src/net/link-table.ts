@@ -8,7 +8,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { type BootMs, type Clock, CodedError, type PeerId } from '../base/index.ts'
 import { AbuseLedger } from './abuse-ledger.ts'
-import { isChooser, replaces } from './arbitration.ts'
+import { isChooser, shouldReplaceConnection } from './arbitration.ts'
 import type { CounterName } from './counters.ts'
 import { peerIdOf } from './identity.ts'
 import { Link, type LinkDeps, type Violation } from './link.ts'
@@ -195,7 +195,7 @@ export class LinkTable {
       ageMs: this.init.clock.now() - entry.openedAt,
       isFarther: rankOfConnection(candidate) < rankOfConnection(connection),
     }
-    return replaces(inUse, candidate.direction, this.init.settings.simultaneousMs)
+    return shouldReplaceConnection(inUse, candidate.direction, this.init.settings.simultaneousMs)
   }
 
   /**

@@ -15,7 +15,7 @@ import { OutboundStream } from './outbound-stream.ts'
 import { PROTOCOLS, type Protocol, protocolName } from './protocols.ts'
 import type { ReceiveWindow } from './receive-window.ts'
 import type { NetSettings } from './settings.ts'
-import { WriteTurns } from './write-turns.ts'
+import { WriteScheduler } from './write-turns.ts'
 
 export type Violation = InboundViolation | CreditViolation
 
@@ -37,7 +37,7 @@ export interface LinkDeps {
 export class Link {
   readonly peer: PeerId
   readonly connection: Connection
-  readonly turns = new WriteTurns()
+  readonly turns = new WriteScheduler()
   /** The number of `LinkMonitor` checks since the last message of our protocols in either direction. */
   idlePolls = 0
   /** The peer is suspected, and no message has arrived since. */

@@ -5,8 +5,8 @@
 import type { Listener } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { assert } from '../base/index.ts'
-import { listenAddress } from './addresses.ts'
-import { startFailure } from './start-failure.ts'
+import { parseListenAddress } from './addresses.ts'
+import { toNetworkStartError } from './start-failure.ts'
 
 /** The part of libp2p's transport manager that is used here. */
 interface Transports {
@@ -31,11 +31,11 @@ export class Listeners {
     const before = new Set(this.transports.getListeners())
     const added = (): Listener | undefined => this.transports.getListeners().find((one) => !before.has(one))
     try {
-      await this.transports.listen([listenAddress(address, 'listen address')])
+      await this.transports.listen([parseListenAddress(address, 'listen address')])
     } catch (thrown) {
       // The transport manager keeps a failed listener until that listener emits `close`.
       added()?.dispatchEvent(new Event('close'))
-      throw startFailure(thrown)
+      throw toNetworkStartError(thrown)
     }
     const listener = added()
     if (listener !== undefined) this.open.set(address, listener)

@@ -38,7 +38,7 @@ export const kadOnDemand =
  * The node's own peer store is not used, because the addresses in it have just failed. The search ends with the first
  * new address, at the end of the query, or with the signal.
  */
-export async function locate(host: Host, peer: PeerId, signal: AbortSignal): Promise<string[]> {
+export async function lookUpPeerAddresses(host: Host, peer: PeerId, signal: AbortSignal): Promise<string[]> {
   if (host.getPeers().length === 0) return []
   const id = peerIdFromString(peer)
   const known = await storedAddresses(host, peer)

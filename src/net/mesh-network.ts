@@ -7,7 +7,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { Clock, Random, ScopeId } from '../base/index.ts'
 import { assert, CodedError, LIMITS, type Logger, type PeerId, present } from '../base/index.ts'
 import { AddressWatch } from './address-watch.ts'
-import { isElsewhere, listenAddress, withoutPeer } from './addresses.ts'
+import { isOnOtherMachine, parseListenAddress, stripPeerId } from './addresses.ts'
 import { ByteStreams } from './byte-streams.ts'
 import { Connector } from './connector.ts'
 import { Counters, type Traffic } from './counters.ts'
@@ -20,18 +20,18 @@ import { createHost, type Host } from './host.ts'
 import { peerIdOfSeed, privateKeyOfSeed } from './identity.ts'
 import { reachableAddresses } from './interfaces/index.ts'
 import type { Link } from './link.ts'
-import { endsOf } from './link-ends.ts'
+import { readLinkEnds } from './link-ends.ts'
 import { LinkMonitor } from './link-monitor.ts'
-import { localEndOf, pathOf } from './link-path.ts'
+import { classifyLinkPath, localEndOf } from './link-path.ts'
 import { LinkTable } from './link-table.ts'
-import { locate } from './locate.ts'
+import { lookUpPeerAddresses } from './locate.ts'
 import { LogThrottle } from './log-throttle.ts'
-import { NearerPaths } from './nearer-paths.ts'
+import { PathUpgrader } from './nearer-paths.ts'
 import { rankOfAddress, rankOfConnection } from './nearness.ts'
 import type { LinkFacts, SendResult } from './peer-facts.ts'
 import { PROTOCOLS, type Protocol, protocolName } from './protocols.ts'
 import { DEFAULT_SETTINGS, type NetSettings } from './settings.ts'
-import { startFailure } from './start-failure.ts'
+import { toNetworkStartError } from './start-failure.ts'
 
 interface Running {
   readonly host: Host
@@ -51,15 +51,15 @@ export class MeshNetwork {
   private readonly connector: Connector
   private readonly monitor: LinkMonitor
   private readonly addressWatch: AddressWatch
-  private readonly nearerPaths: NearerPaths
+  private readonly nearerPaths: PathUpgrader
   private readonly facts = new WeakMap<Link, LinkFacts>()
   private readonly handlers: Handlers
   private running: Running | undefined
 
   /** @throws CodedError `input.invalid` for an address that is not a TCP multiaddr. */
   constructor(init: MeshNetworkInit) {
-    for (const text of init.listen) listenAddress(text, 'listen address')
-    for (const text of init.announce ?? []) listenAddress(text, 'announced address')
+    for (const text of init.listen) parseListenAddress(text, 'listen address')
+    for (const text of init.announce ?? []) parseListenAddress(text, 'announced address')
     this.init = init
     this.self = peerIdOfSeed(init.privateKeySeed)
     this.settings = { ...DEFAULT_SETTINGS, ...init.settings }
@@ -132,7 +132,7 @@ export class MeshNetwork {
       await host.start()
     } catch (failure) {
       await this.stop()
-      throw startFailure(failure)
+      throw toNetworkStartError(failure)
     }
     if (this.running !== running) throw new CodedError('node.stopping')
     running.gossip.start()
@@ -288,7 +288,7 @@ export class MeshNetwork {
 
   /** Returns the addresses of `peer` that other peers know, or an empty list. The search stops when `signal` aborts. */
   async findAddresses(peer: PeerId, { signal }: { signal: AbortSignal }): Promise<string[]> {
-    return this.running === undefined ? [] : locate(this.running.host, peer, signal)
+    return this.running === undefined ? [] : lookUpPeerAddresses(this.running.host, peer, signal)
   }
 
   private createLinks(): LinkTable {
@@ -320,23 +320,23 @@ export class MeshNetwork {
       hasConnection: (peer) => this.links.has(peer),
       dial: async (addresses, signal) => {
         // Avoid dialling this node itself: a peer's loopback address may equal one of this node's addresses.
-        const own = this.addresses().map(withoutPeer)
-        const others = addresses.filter((address) => !own.includes(withoutPeer(address)))
+        const own = this.addresses().map(stripPeerId)
+        const others = addresses.filter((address) => !own.includes(stripPeerId(address)))
         if (this.running !== undefined) await this.dialler.dial(this.running.host, others, signal)
       },
       findAddresses: (peer, signal) => this.findAddresses(peer, { signal }),
     })
   }
 
-  private createNearerPaths(): NearerPaths {
-    return new NearerPaths({
+  private createNearerPaths(): PathUpgrader {
+    return new PathUpgrader({
       clock: this.init.clock,
       random: this.init.random.fork(),
       logger: this.logger,
       links: () => this.links.connected().filter(({ peer }) => this.connector.keeps(peer)),
       addressesOf: (peer) => this.connector.addressesOf(peer),
       isBusy: ({ connection }) => this.streams.areOpenOn(connection),
-      hostOf: ({ connection }) => endsOf(connection)?.remote,
+      hostOf: ({ connection }) => readLinkEnds(connection)?.remote,
       rankOfLink: ({ connection }) => rankOfConnection(connection),
       rankOfAddress: (address) => rankOfAddress(multiaddr(address)),
       dial: async (addresses) => {
@@ -389,11 +389,11 @@ export class MeshNetwork {
   }
 
   private onConnected(link: Link): void {
-    const ends = endsOf(link.connection)
+    const ends = readLinkEnds(link.connection)
     if (ends !== undefined) {
-      const path = pathOf(ends)
+      const path = classifyLinkPath(ends)
       // Tailscale in userspace mode (no network interface) forwards connections from other machines to loopback.
-      const isForwarded = path === 'loopback' && isElsewhere(this.connector.addressesOf(link.peer))
+      const isForwarded = path === 'loopback' && isOnOtherMachine(this.connector.addressesOf(link.peer))
       const facts = { remoteAddress: ends.remote, local: localEndOf(ends) }
       this.facts.set(link, { ...facts, path: isForwarded ? 'overlay' : path })
     }

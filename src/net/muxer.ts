@@ -23,7 +23,7 @@ const makeFactory: MakeFactory = yamux({
   maxOutboundStreams: LIMITS.connectionStreamsMax,
 })
 
-export function muxer(...components: Parameters<MakeFactory>): StreamMuxerFactory {
+export function createYamuxMuxer(...components: Parameters<MakeFactory>): StreamMuxerFactory {
   const factory = makeFactory(...components)
   const create = factory.createStreamMuxer.bind(factory)
   factory.createStreamMuxer = (connection) => withFewUpdates(create(withQuietSend(connection)))

@@ -7,7 +7,7 @@
 
 import { BlockList, isIPv4 } from 'node:net'
 import type { NetworkInterfaceInfo } from 'node:os'
-import { hardwareNeighbours } from '../os/index.ts'
+import { readArpTable } from '../os/index.ts'
 import { isOverlayAddress } from './link-path.ts'
 
 type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>
@@ -16,10 +16,10 @@ type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | unde
 const NO_HARDWARE = '00:00:00:00:00:00'
 
 /** Call this after sending to `host`, which fills the ARP table. @param neighbours the addresses with a known MAC address. */
-export function isNearby(
+export function isOnSameNetwork(
   host: string,
   interfaces: Interfaces,
-  neighbours: () => Pick<ReadonlySet<string>, 'has'> = hardwareNeighbours,
+  neighbours: () => Pick<ReadonlySet<string>, 'has'> = readArpTable,
 ): boolean {
   const own = Object.values(interfaces).flatMap((infos = []) => infos.filter(({ internal }) => !internal))
   if (own.some(({ address }) => address === host)) return false

@@ -12,7 +12,7 @@ import { type BootMs, bootMs, type Clock, type Logger, type PeerId, type Random 
 import { endpointOf } from './addresses.ts'
 import { reasonOf } from './failure.ts'
 import type { Link } from './link.ts'
-import { isLost } from './nearness.ts'
+import { isLostConnectionRank } from './nearness.ts'
 
 /** Delay before a new connection is first checked, because the choice among duplicate connections may not be final yet. */
 const FIRST_POLL_MS = 5000
@@ -47,7 +47,7 @@ interface Tries {
   waitsUntil?: BootMs
 }
 
-export class NearerPaths {
+export class PathUpgrader {
   private readonly init: NearerPathsInit
   private tries = new WeakMap<Link, Tries>()
   private readonly dialling = new Set<PeerId>()
@@ -87,11 +87,11 @@ export class NearerPaths {
   private async improve(link: Link, tries: Tries): Promise<void> {
     const { init } = this
     const rank = init.rankOfLink(link)
-    const isKept = !isLost(rank) && init.isBusy(link)
+    const isKept = !isLostConnectionRank(rank) && init.isBusy(link)
     if (isKept && !link.isSilent) return
     const now = init.clock.now()
     const { waitsUntil = now } = tries
-    const { min, max } = link.isSilent || isLost(rank) ? URGENT_PAUSE_MS : PAUSE_MS
+    const { min, max } = link.isSilent || isLostConnectionRank(rank) ? URGENT_PAUSE_MS : PAUSE_MS
     const pauseMs = Math.min(min * 2 ** tries.count, max)
     tries.count += 1
     tries.nextAt = bootMs(now + pauseMs * (1 + init.random.float() / 4))

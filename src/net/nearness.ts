@@ -8,8 +8,8 @@ import type { Connection } from '@libp2p/interface'
 import { getNetConfig, isNetworkAddress } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { InterfaceTable } from './interfaces/index.ts'
-import { endsOf } from './link-ends.ts'
-import { type LinkPath, pathOf, sharesNetwork } from './link-path.ts'
+import { readLinkEnds } from './link-ends.ts'
+import { classifyLinkPath, type LinkPath, sharesNetwork } from './link-path.ts'
 
 const RANKS = { loopback: 0, sameNetwork: 1, private: 2, overlay: 3, internet: 4, relayed: 5 } as const
 const LOST = 6
@@ -18,7 +18,7 @@ export function rankOfAddress(address: Multiaddr, interfaces: InterfaceTable = n
   if (!isNetworkAddress(address)) return RANKS.relayed
   const { host } = getNetConfig(address)
   if (isIP(host) === 0) return RANKS.internet
-  const path = pathOf({ remote: host, local: undefined, isRelayed: false }, interfaces)
+  const path = classifyLinkPath({ remote: host, local: undefined, isRelayed: false }, interfaces)
   if (path !== 'lan') return RANKS[path]
   return sharesNetwork(host, interfaces) ? RANKS.sameNetwork : RANKS.private
 }
@@ -46,15 +46,15 @@ export function rankOfConnection(
   connection: Connection,
   interfaces: InterfaceTable = networkInterfaces(),
 ): number {
-  const ends = endsOf(connection)
+  const ends = readLinkEnds(connection)
   if (ends === undefined) return RANKS.relayed
-  const path = pathOf(ends, interfaces)
+  const path = classifyLinkPath(ends, interfaces)
   const { local } = ends
   const isLost = path !== 'loopback' && local !== undefined && !hasAddress(local, interfaces)
   return isLost ? LOST : BETTER_THAN[path]
 }
 
-export const isLost = (rank: number): boolean => rank === LOST
+export const isLostConnectionRank = (rank: number): boolean => rank === LOST
 
 function hasAddress(local: string, interfaces: InterfaceTable): boolean {
   const address = local.replace(/%.*$/, '').replace(/^::ffff:(?=\d+\.)/i, '')

@@ -11,13 +11,13 @@
  */
 import type { Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import { CodedError, countPassingBytes, LIMITS, type Logger, type Random } from '../base/index.ts'
+import { CodedError, countStreamedBytes, LIMITS, type Logger, type Random } from '../base/index.ts'
 import { backoffMs } from './backoff.ts'
 import type { Counters, Traffic } from './counters.ts'
 import { reasonOf } from './failure.ts'
 import { CreditAccount, type CreditViolation, encodeFrames } from './frame.ts'
 import type { NetSettings } from './settings.ts'
-import type { Writer, WriteTurns } from './write-turns.ts'
+import type { Writer, WriteScheduler } from './write-turns.ts'
 
 interface OutboundStreamInit {
   /** Opens a negotiated stream on the connection. */
@@ -27,7 +27,7 @@ interface OutboundStreamInit {
   readonly counters: Counters
   readonly traffic: Traffic
   /** Set for a bulk-data protocol: a backlog larger than one write is sent through this round-robin scheduler. */
-  readonly turns: WriteTurns | undefined
+  readonly turns: WriteScheduler | undefined
   readonly logger: Logger
   /** Called when the receiver first answers on the current stream, which shows that it admits this node and is reading. */
   readonly onReady: () => void
@@ -180,7 +180,7 @@ export class OutboundStream implements Writer {
       const frames = this.unwritten ?? encodeFrames(messages)
       this.unwritten = frames.byteLength > bytesMax ? frames.sublist(bytesMax) : undefined
       const part = this.unwritten === undefined ? frames : frames.sublist(0, bytesMax)
-      countPassingBytes('out', part.byteLength)
+      countStreamedBytes('out', part.byteLength)
       const hasSpace = this.stream?.send(part) === true
       this.init.counters.count('messagesSent', messages.length)
       this.init.traffic.messagesSent += messages.length

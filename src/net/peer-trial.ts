@@ -2,15 +2,15 @@
 import { networkInterfaces } from 'node:os'
 import { getNetConfig, isLoopback } from '@libp2p/utils'
 import type { PeerId } from '../base/index.ts'
-import { hardwareNeighbours } from '../os/index.ts'
-import { addressOfPeer } from './addresses.ts'
-import { type Detour, detourTo } from './detour.ts'
-import { isNearby } from './nearby.ts'
+import { readArpTable } from '../os/index.ts'
+import { parsePeerAddress } from './addresses.ts'
+import { type Detour, detectVpnDetour } from './detour.ts'
+import { isOnSameNetwork } from './nearby.ts'
 import type { LinkFacts } from './peer-facts.ts'
 import type { Route } from './proxy/index.ts'
-import { type AddressTrial, tryAddress } from './try-address.ts'
+import { type AddressProbeResult, probeNodeAddress } from './try-address.ts'
 
-export interface PeerTrial extends AddressTrial {
+export interface PeerProbeResult extends AddressProbeResult {
   /** Whether the address is on the same network as this machine. */
   readonly isNear: boolean
   readonly detour?: Detour | undefined
@@ -22,16 +22,16 @@ export interface PeerTrial extends AddressTrial {
  * Whether large messages reach the peer at the address of the current connection. `undefined` if the peer does not announce that address
  * (a router is in between) or does not answer there.
  */
-export async function longMessagesArrive(
+export async function probeLargeMessages(
   peer: PeerId,
   addresses: readonly string[],
   { remoteAddress }: LinkFacts,
 ): Promise<boolean | undefined> {
   const used = addresses.find((text) => {
-    const address = addressOfPeer(peer, text)
+    const address = parsePeerAddress(peer, text)
     return address !== undefined && getNetConfig(address).host === remoteAddress
   })
-  const { outcome } = used === undefined ? {} : await tryAddress(used)
+  const { outcome } = used === undefined ? {} : await probeNodeAddress(used)
   if (outcome === 'works') return true
   return outcome === 'long_lost' ? false : undefined
 }
@@ -42,25 +42,25 @@ export async function longMessagesArrive(
  *
  * Never rejects. Malformed addresses, and those that name another peer, are skipped.
  */
-export async function tryPeer(
+export async function probePeerAddresses(
   peer: PeerId,
   addresses: readonly string[],
   link: LinkFacts | undefined,
   proxy?: Route,
-): Promise<readonly PeerTrial[]> {
+): Promise<readonly PeerProbeResult[]> {
   const isHere = link?.path === 'loopback'
   const chosen = addresses.filter((text) => {
-    const address = addressOfPeer(peer, text)
+    const address = parsePeerAddress(peer, text)
     return address !== undefined && (isHere || !isLoopback(address))
   })
-  const trials = await Promise.all(chosen.map((address) => tryAddress(address, undefined, proxy)))
+  const trials = await Promise.all(chosen.map((address) => probeNodeAddress(address, undefined, proxy)))
   const interfaces = networkInterfaces()
   return Promise.all(
     trials.map(async (trial) => ({
       ...trial,
-      isNear: isHere || isNearby(trial.host, interfaces),
-      mac: trial.outcome === 'works' ? undefined : hardwareNeighbours().get(trial.host),
-      detour: isHere ? undefined : await detourTo(trial.host, interfaces),
+      isNear: isHere || isOnSameNetwork(trial.host, interfaces),
+      mac: trial.outcome === 'works' ? undefined : readArpTable().get(trial.host),
+      detour: isHere ? undefined : await detectVpnDetour(trial.host, interfaces),
     })),
   )
 }

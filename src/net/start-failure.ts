@@ -6,7 +6,7 @@ const IN_USE = /EADDRINUSE: address already in use (\S+)/
 const ABSENT = /EADDRNOTAVAIL: address not available (\S+)/
 const FORBIDDEN = /EACCES: permission denied (\S+)/
 
-export function startFailure(thrown: unknown): CodedError {
+export function toNetworkStartError(thrown: unknown): CodedError {
   const reason = reasonOf(thrown)
   const inUse = IN_USE.exec(reason)?.[1]
   if (inUse !== undefined)

@@ -11,8 +11,8 @@ import { networkInterfaces } from 'node:os'
 import { getNetConfig } from '@libp2p/utils'
 import { LIMITS, present } from '../base/index.ts'
 import { mtuOf } from '../os/index.ts'
-import { listenAddress } from './addresses.ts'
-import { connectThrough, type Route, routesTo } from './proxy/index.ts'
+import { parseListenAddress } from './addresses.ts'
+import { connectThroughProxy, type Route, routesTo } from './proxy/index.ts'
 
 /**
  * - `works`: short and long messages arrive. `long_lost`: only short ones do.
@@ -22,7 +22,7 @@ import { connectThrough, type Route, routesTo } from './proxy/index.ts'
  */
 type Outcome = 'works' | 'long_lost' | 'silent' | 'refused' | 'no_route' | 'other_program'
 
-export interface AddressTrial {
+export interface AddressProbeResult {
   /** The IP address. */
   readonly host: string
   readonly port: number
@@ -48,12 +48,12 @@ const FAILURES: Readonly<Record<string, Outcome>> = {
 }
 
 /** Never rejects. @param address a TCP multiaddr. @param stepMs the timeout of each step. */
-export async function tryAddress(
+export async function probeNodeAddress(
   address: string,
   stepMs: number = LIMITS.addressTrialMsMax,
   proxy?: Route,
-): Promise<AddressTrial> {
-  const { host, port = 0 } = getNetConfig(listenAddress(address, 'address'))
+): Promise<AddressProbeResult> {
+  const { host, port = 0 } = getNetConfig(parseListenAddress(address, 'address'))
   const trials = await Promise.all(
     routesTo(host, proxy).map((route) => tryRoute({ host, port, route }, stepMs)),
   )
@@ -66,7 +66,7 @@ interface Target {
   readonly route: Route
 }
 
-async function tryRoute(target: Target, stepMs: number): Promise<AddressTrial> {
+async function tryRoute(target: Target, stepMs: number): Promise<AddressProbeResult> {
   const trial = await converse(target, PROPOSALS, stepMs)
   if (trial.outcome !== 'long_lost') return trial
   // A busy node may also be silent for a while. Report the long messages as lost only if it still answers short ones.
@@ -79,15 +79,15 @@ async function converse(
   { host, port, route }: Target,
   proposals: number,
   stepMs: number,
-): Promise<AddressTrial> {
+): Promise<AddressProbeResult> {
   const socket =
     route === undefined
       ? connect({ host, port, noDelay: true })
-      : await connectThrough(route, { host, port }, AbortSignal.timeout(stepMs)).catch(() => undefined)
+      : await connectThroughProxy(route, { host, port }, AbortSignal.timeout(stepMs)).catch(() => undefined)
   if (socket === undefined) return { host, port, outcome: 'silent' }
   return new Promise((resolve) => {
     const answers = new Answers()
-    let via: AddressTrial['via']
+    let via: AddressProbeResult['via']
     const end = (outcome: Outcome): void => {
       clearTimeout(timer)
       socket.destroy()
@@ -139,7 +139,7 @@ function line(text: string): Buffer {
   return Buffer.concat([Buffer.from(prefix), Buffer.from(`${text}\n`)])
 }
 
-function interfaceOf({ localAddress }: Socket): AddressTrial['via'] {
+function interfaceOf({ localAddress }: Socket): AddressProbeResult['via'] {
   for (const [name, infos = []] of Object.entries(networkInterfaces()))
     if (infos.some(({ address }) => address === localAddress)) return { name, mtu: mtuOf(name) }
   return undefined

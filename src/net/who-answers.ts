@@ -4,14 +4,14 @@
  */
 import { randomBytes } from 'node:crypto'
 import type { PeerId, ScopeId } from '../base/index.ts'
-import { addressOfPeer } from './addresses.ts'
+import { parsePeerAddress } from './addresses.ts'
 import { Dialler } from './dialler.ts'
 import { createHost } from './host.ts'
 import { privateKeyOfSeed } from './identity.ts'
 import { DEFAULT_SETTINGS } from './settings.ts'
 
 /** @param patienceMs how long each address has to answer. */
-export async function whoAnswers<Peer extends { peer: PeerId; addresses: readonly string[] }>(
+export async function findRunningPeers<Peer extends { peer: PeerId; addresses: readonly string[] }>(
   scopeId: ScopeId,
   peers: readonly Peer[],
   patienceMs: number,
@@ -37,7 +37,7 @@ export async function whoAnswers<Peer extends { peer: PeerId; addresses: readonl
   // Every dial is expected to fail, because the gate above denies each connection after the handshake.
   await Promise.allSettled(
     peers.map(({ peer, addresses }) => {
-      const texts = addresses.flatMap((text) => addressOfPeer(peer, text)?.toString() ?? [])
+      const texts = addresses.flatMap((text) => parsePeerAddress(peer, text)?.toString() ?? [])
       return dialler.dial(host, texts, AbortSignal.timeout(settings.dialTimeoutMs))
     }),
   )

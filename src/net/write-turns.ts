@@ -12,7 +12,7 @@ export interface Writer {
   writePart(bytesMax: number): number
 }
 
-export class WriteTurns {
+export class WriteScheduler {
   /** Writers with pending data, in round-robin order. */
   private readonly waiting = new Set<Writer>()
   private isDue = false

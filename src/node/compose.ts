@@ -4,35 +4,35 @@ import { CodedError, LIMITS, PROTOCOL_FEATURES } from '../base/index.ts'
 import { sizeOfRanges } from '../base/values/index.ts'
 import type { Delegation } from '../exec/index.ts'
 import { auditedEnrol, createFacade, type Facade } from '../http/index.ts'
-import { answerSearches } from '../mdns/index.ts'
+import { answerMdnsQueries } from '../mdns/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
-import { freePort, type MeshNetwork } from '../net/index.ts'
+import { findFreePort, type MeshNetwork } from '../net/index.ts'
 import { reachableAddresses } from '../net/interfaces/index.ts'
 import { isOnBattery } from '../os/index.ts'
-import { isArrayAtWork, type TaskRecord } from '../task/index.ts'
+import { isArrayRunning, type TaskRecord } from '../task/index.ts'
 import { KeepAwake } from './awake/keep-awake.ts'
-import { needsPolkitRule, type TakeLock, takeLock } from './awake/sleep-locks.ts'
+import { needsPolkitRule, type TakeSleepLock, takeSleepLock } from './awake/sleep-locks.ts'
 import type { WholeConfig } from './config/load-config.ts'
 import { Control } from './control/control.ts'
 import { CORE_CALLS } from './control/core-calls.ts'
 import { withheldFields } from './devices/withheld-devices.ts'
-import { seenBefore } from './events/event-log.ts'
+import { createLastSeenLookup } from './events/event-log.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
 import type { Host, NodeFeature } from './host.ts'
 import { markAsLeft } from './identity/index.ts'
-import { keepRootKey } from './identity/key-file.ts'
+import { storeOrDeleteRootKey } from './identity/key-file.ts'
 import { recordSigner } from './identity/record-signer.ts'
 import { Enrolment } from './joining/enrolment.ts'
-import { adminStateOf, ShownInvite } from './joining/shown-invite.ts'
+import { readInviteState, ShownInvite } from './joining/shown-invite.ts'
 import type { Lifecycle } from './lifecycle.ts'
-import { Listening } from './listening.ts'
+import { ListenerManager } from './listening.ts'
 import { LocalControl } from './local/local-control.ts'
-import { keepGeneration } from './members/generation-store.ts'
-import { Expelling } from './mesh/expelling.ts'
+import { saveGeneration } from './members/generation-store.ts'
+import { ExpulsionCommands } from './mesh/expelling.ts'
 import { MeshNode } from './mesh/mesh-node.ts'
 import { createNetwork, followMeshSwitch, keepConnected } from './networking.ts'
 import type { OpenedNode } from './open-node.ts'
-import { Networks, unusedAddresses } from './policy/networks.ts'
+import { AllowedNetworks, unusedAddresses } from './policy/networks.ts'
 import { createSwitchControl } from './policy/switching.ts'
 import { ROLE_TABLE } from './roles/role-table.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
@@ -46,16 +46,16 @@ interface Given {
   readonly delegation: Delegation
 }
 
-export type Composed = Host & {
+export type ComposedNode = Host & {
   readonly awake: KeepAwake
   readonly facade: Facade
   readonly control: Control
 }
 
-export async function compose(
+export async function composeNode(
   opened: OpenedNode,
   { features, readConfig, lifecycle, delegation }: Given,
-): Promise<Composed> {
+): Promise<ComposedNode> {
   const { dataDir, config, identity, hooks, events } = opened
   const network = createNetwork(opened)
   const execution = createExecutionParts(opened, delegation)
@@ -78,8 +78,8 @@ export async function compose(
   const enrolment = createEnrolment(opened, node, { ownAddresses: peerAddresses, urls: facadeUrls })
   const words = createShownInvite(opened, node, facadeUrls)
   lifecycle.onStop(() => words.stop())
-  const awake = createKeepAwake(opened, node, takeLock)
-  const listening = new Listening(opened)
+  const awake = createKeepAwake(opened, node, takeSleepLock)
+  const listening = new ListenerManager(opened)
   const { search, networks } = connect(opened, { node, network, listening, readConfig })
   const switchControl = createSwitchControl(opened, node, network, () => followMeshSwitch(network, listening))
   const core = new LocalControl({
@@ -96,8 +96,8 @@ export async function compose(
     version: VERSION,
     facadeUrls,
     peerAddresses,
-    seenBefore: seenBefore(events),
-    expelling: new Expelling({ ...opened, node }),
+    seenBefore: createLastSeenLookup(events),
+    expelling: new ExpulsionCommands({ ...opened, node }),
     stop: () => void lifecycle.stop(),
   })
   const control = new Control(opened.audit, (id, call, args) => {
@@ -164,7 +164,7 @@ function connect(
     await listening.pollNow()
     node.membership.refreshRecord()
   }
-  return { search, networks: new Networks({ ...opened, ...parts, search, apply }) }
+  return { search, networks: new AllowedNetworks({ ...opened, ...parts, search, apply }) }
 }
 
 interface Adapters {
@@ -184,7 +184,7 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     savedState: await stores.state.load(),
     transport: network,
     streams: network.streams,
-    freePort,
+    freePort: findFreePort,
     executor: execution.executor,
     functions: execution.functions,
     images: execution.images,
@@ -194,10 +194,10 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     limitBlockers: delegation.blockers,
     random: random.fork(),
     taskIds: unpredictableTaskIds,
-    keepGeneration: (life) => keepGeneration(stores.meta, life),
+    keepGeneration: (life) => saveGeneration(stores.meta, life),
     recordSigner: recordSigner(identity.key),
     ownRecord: (runningTasks) => ownRecord(opened, adapters, runningTasks),
-    keepRootKey: (rootKey) => keepRootKey(dataDir, rootKey),
+    keepRootKey: (rootKey) => storeOrDeleteRootKey(dataDir, rootKey),
   })
 }
 
@@ -264,8 +264,8 @@ function createShownInvite(opened: OpenedNode, node: MeshNode, urls: () => reado
   return new ShownInvite({
     ...opened,
     urls,
-    inviteState: (invite) => adminStateOf(invite, known),
-    answerSearches,
+    inviteState: (invite) => readInviteState(invite, known),
+    answerSearches: answerMdnsQueries,
     logger: logger.child({ room: 'enrolment' }),
   })
 }
@@ -280,7 +280,7 @@ export function createKeepAwake(
     identity,
   }: Pick<OpenedNode, 'config' | 'scheduler' | 'logger' | 'events' | 'identity'>,
   { worker, submitter, binder }: MeshNode,
-  takeLock: TakeLock,
+  takeLock: TakeSleepLock,
 ): KeepAwake {
   const awake = new KeepAwake({
     isOn: config.keepsAwake,
@@ -307,7 +307,7 @@ const sleepWarning = (node: string): string =>
 /** An array stays `queued` until its last array member ends, but needs this node only until all array members have been created. */
 function hasYetToStart(record: TaskRecord): boolean {
   const { state, array } = record
-  return array !== undefined && isArrayAtWork(record)
+  return array !== undefined && isArrayRunning(record)
     ? array.next < sizeOfRanges(array.indices)
     : state !== 'running'
 }

@@ -12,16 +12,16 @@ import {
 } from '../exec/index.ts'
 import { AmdClient, DriverClient } from '../gpu/index.ts'
 import { readProcess } from '../os/index.ts'
-import { allWatches, DeviceWatch, type DeviceWatches } from './devices/device-watch.ts'
+import { combineDeviceWatches, DeviceWatch, type DeviceWatches } from './devices/device-watch.ts'
 import { Gpus } from './devices/gpus.ts'
 import { MachineRecord } from './devices/machine-record.ts'
 import { systemMeter } from './devices/system-meter.ts'
 import type { OpenedNode } from './open-node.ts'
 import { MeteredExecutor } from './worker/metered-executor.ts'
-import { ProvenExecutor } from './worker/proven-executor.ts'
+import { GpuReleaseExecutor } from './worker/proven-executor.ts'
 import type { MachineMeter } from './worker/reservations.ts'
 import type { ContainerImages } from './worker/worker-context.ts'
-import { PROOF_MS } from './worker/worker-context.ts'
+import { TERMINATION_PROOF_MS } from './worker/worker-context.ts'
 
 /** Long enough to start the probe process and wake a GPU. On timeout, a task offer is decided from the driver's last answer. */
 const DRIVER_TIMEOUT_MS = 2000
@@ -34,7 +34,7 @@ export interface ExecutionParts {
   readonly gpus: Gpus
   /** The machine's fields in this node's record. */
   readonly machineFields: () => ReturnType<MachineRecord['fields']>
-  readonly executor: ProvenExecutor
+  readonly executor: GpuReleaseExecutor
   readonly containers: Containers
   readonly images: ContainerImages
   readonly meter: MachineMeter
@@ -87,7 +87,7 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
       container_engine: containers.engine?.name,
       ...(containers.images.problem !== undefined && { container_engine_down: true }),
     }),
-    executor: new ProvenExecutor(metered, devices, PROOF_MS),
+    executor: new GpuReleaseExecutor(metered, devices, TERMINATION_PROOF_MS),
     functions: new FunctionRegistry({ guardian, clock, logger: execLogger }),
   }
 }
@@ -127,6 +127,6 @@ function createGpus(init: OpenedNode, guardian: GuardianClient): Pick<ExecutionP
         onWithheld: (finding) => gpus.heldChanged(finding),
       }),
   )
-  const devices = allWatches(watches)
+  const devices = combineDeviceWatches(watches)
   return { gpus, devices }
 }

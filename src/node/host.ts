@@ -7,23 +7,23 @@ import type { WholeConfig } from './config/load-config.ts'
 import type { Calls, Handlers } from './control/call.ts'
 import type { Control } from './control/control.ts'
 import type { ExecutionParts } from './execution-parts.ts'
-import type { Listening } from './listening.ts'
+import type { ListenerManager } from './listening.ts'
 import type { LocalControl } from './local/local-control.ts'
 import type { MemberSearch } from './members/member-search.ts'
 import type { Hooks } from './mesh/hooks.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 import type { PeerContext } from './policy/access-rules.ts'
-import type { Networks } from './policy/networks.ts'
+import type { AllowedNetworks } from './policy/networks.ts'
 import type { SwitchControl } from './policy/switch-control.ts'
 import type { TaskOption, TaskOptionsOwner } from './task-options/index.ts'
 
 export interface Host extends OpenedNode, ExecutionParts {
   readonly node: MeshNode
   readonly network: MeshNetwork
-  readonly listening: Listening
+  readonly listening: ListenerManager
   readonly search: MemberSearch
-  readonly networks: Networks
+  readonly networks: AllowedNetworks
   readonly awake: Pick<KeepAwake, 'during' | 'hasBeenDenied'>
   readonly switchControl: SwitchControl
   /** Makes control calls under a name that the audit log records. */
@@ -46,7 +46,7 @@ export interface Host extends OpenedNode, ExecutionParts {
 }
 
 /** The result of a feature's `create`. */
-export type Parts<Of extends Calls = Record<never, never>, Service = unknown> = Hooks & {
+export type FeatureParts<Of extends Calls = Record<never, never>, Service = unknown> = Hooks & {
   readonly handlers: Handlers<Of>
   /** The API that other features get through `Host.use`. */
   readonly service?: Service | undefined
@@ -58,7 +58,9 @@ export interface NodeFeature<Of extends Calls = Calls, Service = unknown>
   readonly name: string
   readonly calls: Of
   /** Loads the node-side code lazily, so that the CLI can import the feature without it. `create` must start nothing. */
-  load(): Promise<{ create(host: Host): Parts<NoInfer<Of>, Service> | Promise<Parts<NoInfer<Of>, Service>> }>
+  load(): Promise<{
+    create(host: Host): FeatureParts<NoInfer<Of>, Service> | Promise<FeatureParts<NoInfer<Of>, Service>>
+  }>
 }
 
 /** The parts that a feature needs to serve other machines under the access rules. */

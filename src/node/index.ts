@@ -7,23 +7,28 @@ export { Audit } from './audit/audit.ts'
 export { AuthorityClient } from './authority/authority-client.ts'
 export { AuthorityDriver } from './authority/authority-driver.ts'
 export { FeatureGate } from './authority/feature-gate.ts'
-export { isBlockingDenied, needsPolkitRule } from './awake/sleep-locks.ts'
+export { isSleepLockDenied, needsPolkitRule } from './awake/sleep-locks.ts'
 export { ControlServer } from './control/control-server.ts'
-export { type ArchivedFolder, archiveDataDir, machineAtRest } from './data-dir/archive.ts'
+export { type ArchivedFolder, archiveDataDir, readStoppedNodeInfo } from './data-dir/archive.ts'
 export {
   credentialOf,
   eventsPath,
   initNode,
   joinNode,
-  keepSettings,
   type MadeFolder,
+  saveSettingsFromFlags,
   servesOtherAccounts,
   storePath,
 } from './data-dir/folder.ts'
-export { checkFolder } from './data-dir/folder-access.ts'
-export { checkStore, isInUse, rejoinStore } from './data-dir/store-care.ts'
-export { QUIET_FOR_MS } from './devices/foreign-use.ts'
-export { type GpuUser, isLarge, nameOf, usersOf } from './devices/gpu-users.ts'
+export { checkDataDirAccess } from './data-dir/folder-access.ts'
+export { checkStore, isStoreInUse, rejoinStore } from './data-dir/store-care.ts'
+export { FOREIGN_USE_COOLDOWN_MS } from './devices/foreign-use.ts'
+export {
+  classifyGpuProcesses,
+  exceedsDesktopMemory,
+  formatGpuProcess,
+  type GpuUser,
+} from './devices/gpu-users.ts'
 export { gpusOfMesh } from './devices/gpu-views.ts'
 export { Gpus } from './devices/gpus.ts'
 export { type Gpu, processesOn } from './devices/inventory.ts'
@@ -33,25 +38,25 @@ export { EventCounts } from './events/event-counts.ts'
 export { EventLog } from './events/event-log.ts'
 export type { TaskTracer } from './events/event-sources.ts'
 export {
-  byOutcome,
-  type Family,
   Histogram,
   type Labels,
+  type MetricFamily,
   type Outcomes,
   type Sample,
+  samplesByOutcome,
 } from './events/metric-family.ts'
 export type { EventSink } from './events/node-events.ts'
 export { CAUSED_BY_VARIABLE, causeOf, nameOfWork } from './events/task-facts.ts'
-export { type Host, type NodeFeature, type Parts, peerContextOf } from './host.ts'
+export { type FeatureParts, type Host, type NodeFeature, peerContextOf } from './host.ts'
 export { saveEndedInvites } from './joining/expulsion-duties.ts'
-export { inviteForWords } from './joining/invite-for-words.ts'
-export { Listening } from './listening.ts'
-export { problemOf } from './local/banners.ts'
+export { exchangeWordsForInvite } from './joining/invite-for-words.ts'
+export { ListenerManager } from './listening.ts'
+export { errorToBanner } from './local/banners.ts'
 export { countMembers } from './local/views.ts'
 export { warningsOf } from './local/warnings.ts'
 export { AddressTable, saveAddresses } from './members/address-table.ts'
 export { loadOrders, saveOrders } from './members/create-orders.ts'
-export { generationAfterLoss, keepGeneration } from './members/generation-store.ts'
+export { generationAfterLoss, saveGeneration } from './members/generation-store.ts'
 export { MemberRegistry, noSuchNode } from './members/member-registry.ts'
 export { MembershipDriver } from './members/membership-driver.ts'
 export type { NewOrder } from './members/new-order.ts'
@@ -60,8 +65,8 @@ export type { OrderKeys } from './members/order-judge.ts'
 export { OrdersDriver } from './members/orders-driver.ts'
 export { LIST_ROSTER } from './members/roster-exchange.ts'
 export { saveRoster } from './members/roster-store.ts'
-export { loadTrusted, saveTrusted } from './members/trust-store.ts'
-export { Expelling } from './mesh/expelling.ts'
+export { loadTrustedSubmitters, saveTrustedSubmitters } from './members/trust-store.ts'
+export { ExpulsionCommands } from './mesh/expelling.ts'
 export { type GuestRules, HookSet } from './mesh/hooks.ts'
 export type { MeshNodeInit } from './mesh/mesh-node.ts'
 export { MeshNode } from './mesh/mesh-node.ts'
@@ -70,15 +75,15 @@ export type { OpenedNode } from './open-node.ts'
 export { Rpc } from './peers/rpc.ts'
 export { WallClocks } from './peers/wall-clocks.ts'
 export {
-  barred,
-  CHECK_MS,
+  ACCESS_CHECK_MS,
+  KEEP_CONNECTED_MS,
   type PeerContext,
   type RuleContext,
+  refusalByAdminOrder,
   refusalToServe,
   refusalToUse,
-  WANTED_MS,
 } from './policy/access-rules.ts'
-export { lendAtRest, switchAtRest } from './policy/at-rest.ts'
+export { lendWhileStopped, switchWhileStopped } from './policy/at-rest.ts'
 export { SwitchControl } from './policy/switch-control.ts'
 export { Switches } from './policy/switches.ts'
 export { type EmbeddableNode, startNode } from './start-node.ts'
@@ -87,20 +92,20 @@ export { stateText } from './submitter/explaining.ts'
 export { batchFields, type NewTask } from './submitter/new-task.ts'
 export { PlacementQueue } from './submitter/placement-queue.ts'
 export { checkRequestedNode, fallbackOf, placementTaskOf, policyOf } from './submitter/placing.ts'
-export { repeatedTask } from './submitter/repeated-task.ts'
+export { buildRetryRequest } from './submitter/repeated-task.ts'
 export { Submission } from './submitter/submission.ts'
-export { COPIED_LOG, Submitter } from './submitter/submitter.ts'
+export { COPIED_LOG_PREFIX, Submitter } from './submitter/submitter.ts'
 export { type ResultDownloads, SETTLING_MS } from './submitter/submitter-context.ts'
 export { type TaskIds, unpredictableTaskIds } from './submitter/task-ids.ts'
-export { beginning, readOn, readTaskLog } from './submitter/task-log-reader.ts'
+export { findTailOffset, readNextLogPart, readTaskLog } from './submitter/task-log-reader.ts'
 export { gapText } from './submitter/task-output.ts'
 export { NO_SECRETS, type SecretsOwner, type TaskSecrets, withSecretsKept } from './submitter/task-secrets.ts'
 export { taskView } from './submitter/task-views.ts'
-export { checkSize, workOf, workspaceIdOf } from './submitter/task-work.ts'
+export { buildTaskWork, checkWorkSize, workspaceIdOf } from './submitter/task-work.ts'
 export { frameHeader, frameSplitter, readUpTo } from './transport/bytes.ts'
-export { EndingScheduler } from './transport/ending-scheduler.ts'
+export { CancellableScheduler } from './transport/ending-scheduler.ts'
 export { fromJson, toJson } from './transport/json.ts'
-export { requestOutside } from './transport/outbound-http.ts'
+export { requestExternalUrl } from './transport/outbound-http.ts'
 export {
   type PeerEvent,
   type Scheduler,
@@ -116,4 +121,4 @@ export { shortPeer } from './worker/reservations.ts'
 export { Worker } from './worker/worker.ts'
 export type { WorkerAttempt } from './worker/worker-attempt.ts'
 export type { Executor, TaskFiles } from './worker/worker-context.ts'
-export { amongOwnDevices } from './worker/worker-context.ts'
+export { renumberRocmDevices } from './worker/worker-context.ts'

@@ -3,7 +3,7 @@
  * overlay network can come up later or change its address (ADR 0052).
  *
  * When an address disappears, its listener stays open for a while, because a network that reconnects usually gets the same address back
- * and its connections then survive. The address is not announced meanwhile (`stillThere`).
+ * and its connections then survive. The address is not announced meanwhile (`dropStaleAddresses`).
  */
 
 import { CodedError, type Logger, toCodedError } from '../base/index.ts'
@@ -13,7 +13,7 @@ import type { NodeConfig } from './config/index.ts'
 import type { Scheduler, StopTimer } from './transport/ports.ts'
 
 /** A server that can listen on several addresses of this machine. */
-export interface Door {
+export interface AddressListener {
   /** @throws CodedError `net.address_absent` */
   open(host: string): Promise<void>
   close(host: string): void | Promise<void>
@@ -42,10 +42,10 @@ const POLL_MS = 2000
 /** How long a listener outlives its address: longer than a router or a tunnel needs to reconnect. */
 const KEPT_MS = 30_000
 
-export class Listening {
+export class ListenerManager {
   private readonly init: ListeningInit
   private readonly doors: {
-    readonly door: Door
+    readonly door: AddressListener
     readonly open: Set<string>
     readonly host: string
     readonly always: readonly string[]
@@ -68,7 +68,10 @@ export class Listening {
    * @param always addresses that need no permission.
    * @throws CodedError when listening fails for a reason other than a missing address.
    */
-  async add(door: Door, { host, always = [] }: { host: string; always?: readonly string[] }): Promise<void> {
+  async add(
+    door: AddressListener,
+    { host, always = [] }: { host: string; always?: readonly string[] },
+  ): Promise<void> {
     const added = { door, open: new Set<string>(), host, always }
     this.observe()
     await this.follow(added)
@@ -162,7 +165,7 @@ export class Listening {
   }
 }
 
-function withoutMesh({ isForThisMachineToo }: Door, hosts: readonly string[]): readonly string[] {
+function withoutMesh({ isForThisMachineToo }: AddressListener, hosts: readonly string[]): readonly string[] {
   if (isForThisMachineToo !== true) return []
   return hosts.map((host) => (isWildcard(host) ? '127.0.0.1' : host)).filter(isLoopback)
 }

@@ -3,9 +3,9 @@
 import type { Facade } from '../http/index.ts'
 import { MeshNetwork, tcpAddress } from '../net/index.ts'
 import type { NodeConfig } from './config/index.ts'
-import type { Door, Listening } from './listening.ts'
+import type { AddressListener, ListenerManager } from './listening.ts'
 import { MemberSearch } from './members/member-search.ts'
-import { GOODBYE_MS } from './mesh/expulsion-effects.ts'
+import { LEAVE_GRACE_MS } from './mesh/expulsion-effects.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 
@@ -46,19 +46,19 @@ export function keepConnected(
   }
   const search = new MemberSearch({ ...opened, network, addresses, onChanged: tell })
   addresses.onChanged(tell)
-  registry.onGone(() => scheduler.after(GOODBYE_MS, () => network.enforceGate()))
+  registry.onGone(() => scheduler.after(LEAVE_GRACE_MS, () => network.enforceGate()))
   tell()
   return { search, tell }
 }
 
 /** Closes or resumes all connections after the `mesh` switch is toggled, or an absence begins or ends. */
-export async function followMeshSwitch(network: MeshNetwork, listening: Listening): Promise<void> {
+export async function followMeshSwitch(network: MeshNetwork, listening: ListenerManager): Promise<void> {
   network.enforceGate()
   await listening.pollNow()
   network.dialAgain()
 }
 
-export function peerDoor(network: MeshNetwork, { peerPort }: NodeConfig): Door {
+export function createPeerListener(network: MeshNetwork, { peerPort }: NodeConfig): AddressListener {
   const addressOf = (host: string): string => tcpAddress(host, peerPort)
   return {
     open: (host) => network.listen(addressOf(host)),
@@ -67,7 +67,7 @@ export function peerDoor(network: MeshNetwork, { peerPort }: NodeConfig): Door {
   }
 }
 
-export function facadeDoor(facade: Facade, config: NodeConfig): Door {
+export function createFacadeListener(facade: Facade, config: NodeConfig): AddressListener {
   return {
     open: (host) =>
       facade.listen({ host, port: config.facadePort, isLegacyOptional: config.peerOn.length > 0 }),

@@ -7,15 +7,15 @@ import type { SettingsOwner } from '../base/values/index.ts'
 import { type MetaStore, type NodeStores, openStores } from '../store/index.ts'
 import { createLogger } from '../telemetry/index.ts'
 import { Audit } from './audit/audit.ts'
-import { tellIdleVariables, type WholeConfig } from './config/index.ts'
+import { type WholeConfig, warnAboutUnusedVariables } from './config/index.ts'
 import { credentialOf, eventsPath, storePath } from './data-dir/folder.ts'
 import { FolderWatch } from './data-dir/folder-watch.ts'
 import { EventLog } from './events/event-log.ts'
-import { endOfCredential, type Identity, loadIdentity, roleOfCredential } from './identity/index.ts'
+import { credentialExpiryOf, type Identity, loadIdentity, roleOfCredential } from './identity/index.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import type { Isolation } from './listening.ts'
 import { nextGeneration } from './members/generation-store.ts'
-import { type Facts, MemberRegistry } from './members/member-registry.ts'
+import { type CredentialFacts, MemberRegistry } from './members/member-registry.ts'
 import { loadRoster, saveRoster } from './members/roster-store.ts'
 import { TraitTable } from './members/trait-table.ts'
 import { HookSet } from './mesh/hooks.ts'
@@ -56,7 +56,7 @@ export async function openNode(
   const identity = await loadIdentity(dataDir, clock.wall())
   const ofNode = { node: identity.nodeId }
   const logger = givenLogger?.child(ofNode) ?? createLogger({ level: config.logLevel, base: ofNode })
-  tellIdleVariables(process.env, logger, features)
+  warnAboutUnusedVariables(process.env, logger, features)
   const stores = await openStores(storePath(dataDir), {
     create: false,
     onProblem: (error) => logger.warn({ err: error }, 'the output of tasks cannot be kept on disk'),
@@ -114,7 +114,7 @@ export async function openNode(
 
 function createRegistry(identity: Identity, meta: MetaStore, logger: Logger): MemberRegistry {
   const registry = new MemberRegistry({
-    verify: (entry) => rosterFacts(identity, entry),
+    verify: (entry) => verifyRosterEntry(identity, entry),
     save: (entries) => saveRoster(meta, entries),
     logger,
   })
@@ -123,11 +123,11 @@ function createRegistry(identity: Identity, meta: MetaStore, logger: Logger): Me
 }
 
 /** Reads the credential of a roster entry for the member registry. @throws CodedError `credential.invalid` */
-export function rosterFacts(identity: Identity, entry: RosterEntry): Facts {
+export function verifyRosterEntry(identity: Identity, entry: RosterEntry): CredentialFacts {
   const credential = credentialOf(identity, entry)
   const { peerId, nodeId, notBeforeUnixMs, notAfterUnixMs, issuer } = credential
   if (peerId !== entry.peer || nodeId !== entry.nodeId)
     throw new CodedError('credential.invalid', { peer: entry.peer, reason: `it was issued to ${nodeId}` })
   const role = roleOfCredential(credential)
-  return { role, notBeforeUnixMs, notAfterUnixMs, endUnixMs: endOfCredential(credential), issuer }
+  return { role, notBeforeUnixMs, notAfterUnixMs, endUnixMs: credentialExpiryOf(credential), issuer }
 }

@@ -13,17 +13,17 @@ import {
   type Leftover,
   NO_DELEGATION,
 } from '../exec/index.ts'
-import { type Composed, compose } from './compose.ts'
+import { type ComposedNode, composeNode } from './compose.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
 import type { Control } from './control/control.ts'
 import { ControlServer } from './control/control-server.ts'
 import type { StatusView } from './control/index.ts'
-import { checkFolder } from './data-dir/folder-access.ts'
+import { checkDataDirAccess } from './data-dir/folder-access.ts'
 import type { NodeFeature } from './host.ts'
 import { Lifecycle } from './lifecycle.ts'
 import type { MemberRegistry } from './members/member-registry.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
-import { facadeDoor, peerDoor } from './networking.ts'
+import { createFacadeListener, createPeerListener } from './networking.ts'
 import { type OpenedNode, openNode } from './open-node.ts'
 import { VERSION } from './version.ts'
 
@@ -63,7 +63,7 @@ export async function startNode(options: {
 }): Promise<EmbeddableNode> {
   const { features, program } = options
   const dataDir = resolve(options.dataDir)
-  checkFolder(dataDir, { command: 'up' })
+  checkDataDirAccess(dataDir, { command: 'up' })
   const flagsFrom = program === undefined ? 'command line' : 'program'
   const readConfig = (): WholeConfig =>
     loadConfig({ dataDir, env: process.env, flags: options.flags, flagsFrom, features })
@@ -73,7 +73,7 @@ export async function startNode(options: {
     const opened = await openNode(dataDir, config, features, lifecycle, program?.logger)
     // An embedded node does not claim the cgroup, which belongs to the host program.
     const delegation = program === undefined ? await claimDelegation(opened.logger) : NO_DELEGATION
-    const composed = await compose(opened, { features, readConfig, lifecycle, delegation })
+    const composed = await composeNode(opened, { features, readConfig, lifecycle, delegation })
     for (const [name, handler] of Object.entries(program?.functions ?? {}))
       composed.functions.register(name, handler)
     const up = await bringUp(composed, lifecycle)
@@ -85,7 +85,7 @@ export async function startNode(options: {
 }
 
 async function bringUp(
-  composed: Composed,
+  composed: ComposedNode,
   lifecycle: Lifecycle,
 ): Promise<Omit<EmbeddableNode, 'stopped' | 'stop'>> {
   const { dataDir, config, registry, hooks, logger, stores, fatal, network, devices, gpus, executor } =
@@ -99,7 +99,7 @@ async function bringUp(
   const leftovers = config.runsNoCommands ? [] : await startGuardian(composed, lifecycle)
   await network.start()
   lifecycle.onStop(() => network.stop())
-  await listening.add(peerDoor(network, config), { host: config.peerHost })
+  await listening.add(createPeerListener(network, config), { host: config.peerHost })
   lifecycle.onStop(() => awake.stop())
   await node.start(await executor.proveLeftovers(leftovers))
   awake.notice()
@@ -110,7 +110,10 @@ async function bringUp(
   composed.containers.images.onProblem = () => node.membership.refreshRecord()
   gpus.onYielded((execution) => node.worker.yieldDevices(execution))
   lifecycle.onStop(() => facade.close())
-  await listening.add(facadeDoor(facade, config), { host: config.facadeHost, always: ['127.0.0.1'] })
+  await listening.add(createFacadeListener(facade, config), {
+    host: config.facadeHost,
+    always: ['127.0.0.1'],
+  })
   listening.start()
   lifecycle.onStop(() => listening.stop())
   composed.search.start()
@@ -133,7 +136,7 @@ async function bringUp(
 }
 
 async function startGuardian(
-  { guardian, containers, loginPath, config }: Composed,
+  { guardian, containers, loginPath, config }: ComposedNode,
   lifecycle: Lifecycle,
 ): Promise<readonly Leftover[]> {
   lifecycle.onStop(() => loginPath?.stop())

@@ -1,12 +1,12 @@
 /** The cores and memory that this process and its children can have: those of the machine, or less in a container. */
 import { availableParallelism, totalmem } from 'node:os'
-import { OwnLimits } from './linux/own-limits.ts'
+import { OwnCgroupLimits } from './linux/own-limits.ts'
 import { machineAvailableBytes } from './macos/memory.ts'
 
-let known: OwnLimits | undefined
+let known: OwnCgroupLimits | undefined
 
-function limits(): OwnLimits {
-  known ??= new OwnLimits(totalmem())
+function limits(): OwnCgroupLimits {
+  known ??= new OwnCgroupLimits(totalmem())
   return known
 }
 
@@ -20,7 +20,7 @@ export const usableMemoryBytes = (): number => Math.min(totalmem(), limits().mem
 export const availableMemoryBytes = (): number => Math.min(machineAvailableBytes(), limits().availableBytes())
 
 /** The CPU time used and allowed under the cgroup quota. `undefined` without a quota, where the machine's CPU times apply. */
-export function quotaTimes(): { readonly busyMs: number; readonly totalMs: number } | undefined {
+export function readCpuQuotaTimes(): { readonly busyMs: number; readonly totalMs: number } | undefined {
   const { cores } = limits()
   const busyMs = cores > availableParallelism() + 1 ? undefined : limits().usedCpuMs()
   return busyMs === undefined ? undefined : { busyMs, totalMs: performance.now() * cores }

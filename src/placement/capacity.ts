@@ -4,20 +4,20 @@
  */
 
 import {
-  type Amount,
+  addAmounts,
+  findShortResource,
+  formatMemory,
   LIMITS,
-  lackOf,
-  memoryText,
-  minus,
-  plus,
   type Reason,
+  type ResourceAmount,
   reservationOf,
+  subtractAmounts,
 } from '../base/index.ts'
 import type { Candidate, Capacity, PlacementTask } from './plan.ts'
 
 /** The amount that further tasks can reserve. */
-const unreserved = ({ total, otherUse, reserved }: Capacity): Amount =>
-  minus({ cores: total.cores, memoryMib: total.memoryMib - otherUse.memoryMib }, reserved)
+const unreserved = ({ total, otherUse, reserved }: Capacity): ResourceAmount =>
+  subtractAmounts({ cores: total.cores, memoryMib: total.memoryMib - otherUse.memoryMib }, reserved)
 
 /** Negative for a machine that has more work than cores. */
 export const idleCores = ({ total, otherUse, reserved, overbooked, plainTasks }: Capacity): number =>
@@ -27,7 +27,7 @@ const isHeldFor = ({ id }: PlacementTask, { capacity }: Candidate): boolean =>
   capacity?.heldFor?.includes(id) === true
 
 /** Whether the node has reached its task limit. Tasks with and without reserved cores have separate limits. */
-export function isFull({ resources }: PlacementTask, { capacity, runningTasks }: Candidate): boolean {
+export function isAtTaskLimit({ resources }: PlacementTask, { capacity, runningTasks }: Candidate): boolean {
   if (capacity?.isCounted !== true) return runningTasks >= LIMITS.workerTasksMax
   return resources.cores === undefined
     ? capacity.plainTasks >= LIMITS.workerTasksMax
@@ -41,16 +41,22 @@ export function capacityObjection(task: PlacementTask, candidate: Candidate): Re
   // A filler's core only needs to be counted, and this node can do the counting for an older worker.
   const mayBeUncounted = task.isFiller === true && need.memoryMib === 0
   if (capacity === undefined || !(capacity.isCounted || mayBeUncounted)) return 'reservations_missing'
-  const missing = lackOf(need, capacity.total)
+  const missing = findShortResource(need, capacity.total)
   if (missing !== undefined) return `${missing}_missing`
   if (isHeldFor(task, candidate)) return undefined
   const free = unreserved(capacity)
-  const lack = lackOf(need, free) ?? lackOf(shareOf(task, need, capacity), minus(free, capacity.overbooked))
+  const lack =
+    findShortResource(need, free) ??
+    findShortResource(shareOf(task, need, capacity), subtractAmounts(free, capacity.overbooked))
   return lack === undefined ? capacity.shortage : `${lack}_taken`
 }
 
 /** No overbooking on an older worker, which would start all array members at once, or where other submitters would queue behind them. */
-function shareOf({ overbooking = 1 }: PlacementTask, need: Amount, capacity: Capacity): Amount {
+function shareOf(
+  { overbooking = 1 }: PlacementTask,
+  need: ResourceAmount,
+  capacity: Capacity,
+): ResourceAmount {
   if (overbooking === 1 || !capacity.isCounted || capacity.isContested) return need
   return { cores: need.cores / overbooking, memoryMib: need.memoryMib / overbooking }
 }
@@ -63,8 +69,8 @@ export function withReservation(capacity: Capacity, task: PlacementTask, times =
   if (need === undefined) return counted
   const share = shareOf(task, need, capacity)
   return share === need
-    ? { ...counted, reserved: plus(capacity.reserved, need, times) }
-    : { ...counted, overbooked: plus(capacity.overbooked, share, times) }
+    ? { ...counted, reserved: addAmounts(capacity.reserved, need, times) }
+    : { ...counted, overbooked: addAmounts(capacity.overbooked, share, times) }
 }
 
 const coresText = (cores: number): string => `${Number(cores.toFixed(2))} ${cores === 1 ? 'core' : 'cores'}`
@@ -80,30 +86,34 @@ export function capacityConditions(
   const missing = `the task needs ${coresText(isAboutCpus ? cpus : cores)}, but ${node} has ${has}`
   if (capacity === undefined) return { cores_missing: missing }
   const { total, otherUse, overbooked, shortage } = capacity
-  const free = minus(unreserved(capacity), overbooked)
+  const free = subtractAmounts(unreserved(capacity), overbooked)
   const freeCores = shortage === 'cores_taken' ? 0 : Number(Math.max(0, free.cores).toFixed(2))
-  const freeText = shortage === 'memory_taken' ? 'less' : memoryText(Math.max(0, Math.floor(free.memoryMib)))
+  const freeText =
+    shortage === 'memory_taken' ? 'less' : formatMemory(Math.max(0, Math.floor(free.memoryMib)))
   return {
     cores_missing: missing,
-    memory_missing: `the task needs ${memoryText(mib)} of memory, but ${node} has ${memoryText(total.memoryMib)}`,
+    memory_missing: `the task needs ${formatMemory(mib)} of memory, but ${node} has ${formatMemory(total.memoryMib)}`,
     cores_taken: `the task needs ${coresText(cores)}, but ${node} has ${freeCores} of ${total.cores} free`,
-    memory_taken: `the task needs ${memoryText(mib)} of memory, but ${node} has ${freeText} of ${memoryText(total.memoryMib)} free, while programs without a reservation use ${memoryText(otherUse.memoryMib)}`,
+    memory_taken: `the task needs ${formatMemory(mib)} of memory, but ${node} has ${freeText} of ${formatMemory(total.memoryMib)} free, while programs without a reservation use ${formatMemory(otherUse.memoryMib)}`,
   }
 }
 
 /** Names the machine with the most cores or memory, for a task that no machine is large enough for. */
-export function largestMachine(task: PlacementTask, candidates: readonly Candidate[]): string | undefined {
+export function describeLargestMachine(
+  task: PlacementTask,
+  candidates: readonly Candidate[],
+): string | undefined {
   const need = reservationOf(task.resources)
   const asked = candidates.filter(({ nodeId }) => nodeId === (task.on ?? nodeId))
   const totals = asked.flatMap(({ nodeId, capacity }) =>
     capacity?.isCounted ? { nodeId, ...capacity.total } : [],
   )
-  const lacks = totals.map((total) => need && lackOf(need, total))
+  const lacks = totals.map((total) => need && findShortResource(need, total))
   if (need === undefined || totals.length === 0 || lacks.includes(undefined)) return undefined
   const part = lacks.includes('memory') ? 'memoryMib' : 'cores'
   const largest = totals.reduce((most, one) => (one[part] > most[part] ? one : most))
-  const text = ({ cores, memoryMib }: Amount): string =>
-    [need.cores > 0 && coresText(cores), need.memoryMib > 0 && `${memoryText(memoryMib)} of memory`]
+  const text = ({ cores, memoryMib }: ResourceAmount): string =>
+    [need.cores > 0 && coresText(cores), need.memoryMib > 0 && `${formatMemory(memoryMib)} of memory`]
       .filter(Boolean)
       .join(' and ')
   const name = task.on ?? `the largest machine, ${largest.nodeId},`

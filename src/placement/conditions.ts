@@ -3,14 +3,14 @@
  * act on it (which GPU, how much memory, who holds it).
  */
 
-import { REASONS, type Reason, sizeText } from '../base/index.ts'
+import { formatSize, REASONS, type Reason } from '../base/index.ts'
 import { capacityConditions } from './capacity.ts'
-import { type Device, fitDevices, kindOf, ofAcceptedKinds } from './devices.ts'
+import { chooseGpusForTask, type Device, filterAcceptedGpus, kindOf } from './devices.ts'
 import { labelsMissing } from './labels.ts'
 import type { Candidate, PlacementTask } from './plan.ts'
 
 /** @param against the result of `findObjections`. */
-export function conditionsOf(
+export function describeRequiredChanges(
   task: PlacementTask,
   candidate: Candidate,
   against: readonly Reason[],
@@ -31,7 +31,7 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
   const { nodeId: node, machine, reservedFor, sleep } = candidate
   const { gpus = [], driver, cuda, labels = [] } = machine ?? {}
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
-  const largest = Math.max(0, ...ofAcceptedKinds(resources, gpus).map(({ memoryMib }) => memoryMib))
+  const largest = Math.max(0, ...filterAcceptedGpus(resources, gpus).map(({ memoryMib }) => memoryMib))
   const size = gib(vram) === gib(largest) ? (mib: number) => `${mib} MiB` : gib
   const kinds = [...Map.groupBy(gpus, kindOf)].map(
     ([kind, { length }]) => `${length} of \`--gpu-kind ${kind}\``,
@@ -46,7 +46,7 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
     ...(sleep && { worker_asleep: sleep.notice, worker_not_woken: sleep.notice }),
     ...(task.group && { work_type_out_of_scope: `${node} must be in the same local network` }),
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
-    room_missing: `the task brings ${sizeText(task.filesBytes)} of files, but ${node} has room for ${sizeText(candidate.filesFreeBytes ?? 0)}`,
+    room_missing: `the task brings ${formatSize(task.filesBytes)} of files, but ${node} has room for ${formatSize(candidate.filesFreeBytes ?? 0)}`,
     option_unmet: `${node}: ${task.rejected?.get(candidate.peer)}`,
     label_missing: `${node} needs the ${missing.length === 1 ? 'label' : 'labels'} ${missing.join(', ')}`,
     path_missing: `${node} needs ${unnamed.join(', ')} in \`[paths]\` of its populi.toml`,
@@ -119,14 +119,14 @@ const HOLDING: ReadonlySet<Reason> = new Set<Reason>([
 /** Describes which GPUs must be freed for the task to fit, the easiest first. */
 function freeing({ resources }: PlacementTask, gpus: readonly Device[]): readonly string[] {
   const conditions: string[] = []
-  let devices = ofAcceptedKinds(resources, gpus).filter(
+  let devices = filterAcceptedGpus(resources, gpus).filter(
     ({ memoryMib }) => memoryMib >= (resources.min_vram_mib ?? 0),
   )
   const held = devices
-    .filter((device) => fitDevices({ ...resources, gpus: 1 }, [device]) === undefined)
+    .filter((device) => chooseGpusForTask({ ...resources, gpus: 1 }, [device]) === undefined)
     .toSorted((one, other) => EFFORT[one.state] - EFFORT[other.state] || other.freeMib - one.freeMib)
   for (const device of held) {
-    if (fitDevices(resources, devices) !== undefined) break
+    if (chooseGpusForTask(resources, devices) !== undefined) break
     conditions.push(freeingOf(device, resources.min_vram_mib ?? 0))
     const freed = { ...device, state: 'free', freeMib: device.memoryMib } as const
     devices = devices.map((one) => (one === device ? freed : one))

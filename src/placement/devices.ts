@@ -4,8 +4,8 @@
  * There are two kinds of reasons. A task does not wait if the hardware itself is not sufficient (too few GPUs, too little memory, no NVLink). It
  * waits if the GPUs are only in use. The choice here serves to rank nodes and to calculate the remaining GPUs. The worker itself assigns the GPUs.
  */
-import { acceptsKind, GPU_KINDS, type GpuKind, type Reason, type Resources } from '../base/index.ts'
-import { canPass } from './passing.ts'
+import { acceptsGpuKind, GPU_KINDS, type GpuKind, type Reason, type Resources } from '../base/index.ts'
+import { isTransientReason } from './passing.ts'
 
 /** One GPU. The states are those of the field `gpus` in the node record. */
 export interface Device {
@@ -35,13 +35,15 @@ interface Fit {
 export const kindOf = ({ kind = 'nvidia' }: Pick<Device, 'kind'>): GpuKind => kind
 
 /** The GPUs of the kinds that the task accepts. */
-export const ofAcceptedKinds = (resources: Resources, gpus: readonly Device[]): readonly Device[] =>
-  gpus.filter((device) => acceptsKind(resources, kindOf(device)))
+export const filterAcceptedGpus = (resources: Resources, gpus: readonly Device[]): readonly Device[] =>
+  gpus.filter((device) => acceptsGpuKind(resources, kindOf(device)))
 
 /** Chooses GPUs of one kind for a task; `undefined` when not enough are free. */
-export function fitDevices(resources: Resources, gpus: readonly Device[]): Fit | undefined {
+export function chooseGpusForTask(resources: Resources, gpus: readonly Device[]): Fit | undefined {
   const { gpus: count = 0 } = resources
-  const usable = ofAcceptedKinds(resources, gpus).filter((device) => whyNot(device, resources) === undefined)
+  const usable = filterAcceptedGpus(resources, gpus).filter(
+    (device) => whyNot(device, resources) === undefined,
+  )
   const sets = linkedSets(usable, resources).filter((set) => set.length >= count)
   // The smallest set that is large enough is used, so that larger sets stay complete.
   const [best] = sets.toSorted((one, other) => one.length - other.length)
@@ -54,7 +56,7 @@ export function deviceObjections(resources: Resources, gpus: readonly Device[]):
   const { gpus: count = 0 } = resources
   if (count === 0) return []
   if (gpus.length < count) return ['gpu_missing']
-  const each = GPU_KINDS.filter((kind) => acceptsKind(resources, kind))
+  const each = GPU_KINDS.filter((kind) => acceptsGpuKind(resources, kind))
     .map((kind) => gpus.filter((device) => kindOf(device) === kind))
     .filter((set) => set.length >= count)
     .map((set) => objectionsToKind(resources, set))
@@ -64,7 +66,7 @@ export function deviceObjections(resources: Resources, gpus: readonly Device[]):
 
 /** Ranks a GPU kind by its objections: none (0), only transient ones (1), or a permanent one (2). */
 const distanceOf = (reasons: readonly Reason[]): number =>
-  reasons.length === 0 ? 0 : reasons.every(canPass) ? 1 : 2
+  reasons.length === 0 ? 0 : reasons.every(isTransientReason) ? 1 : 2
 
 function objectionsToKind(resources: Resources, gpus: readonly Device[]): readonly Reason[] {
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
@@ -75,7 +77,7 @@ function objectionsToKind(resources: Resources, gpus: readonly Device[]): readon
   if (!isLinked && countOf(gpus, isFree) >= count) return []
   const large = gpus.filter(isLarge)
   if (isLinked && !linkedSets(large, resources).some((set) => set.length >= count)) return ['gpu_not_linked']
-  if (isLinked && fitDevices(resources, large) !== undefined) return []
+  if (isLinked && chooseGpusForTask(resources, large) !== undefined) return []
   const open = large.filter(({ reason }) => reason !== 'gpu_no_access')
   if (open.length < count) return ['gpu_no_access']
   return [...new Set(open.flatMap((device) => whyNot(device, resources) ?? []))]

@@ -1,16 +1,16 @@
-import { acceptsKind, hasLimits, limitObjections, type Reason } from '../base/index.ts'
-import { capacityObjection, isFull } from './capacity.ts'
-import { deviceObjections, ofAcceptedKinds } from './devices.ts'
+import { acceptsGpuKind, findLimitBlockers, hasLimits, type Reason } from '../base/index.ts'
+import { capacityObjection, isAtTaskLimit } from './capacity.ts'
+import { deviceObjections, filterAcceptedGpus } from './devices.ts'
 import { labelsMissing } from './labels.ts'
 import type { Candidate, Machine, PlacementPolicy, PlacementTask } from './plan.ts'
-import { isAtLeast } from './version.ts'
-import { fitsMatrix, RULES, WORK_TYPE_MATRIX } from './work-types.ts'
+import { isVersionAtLeast } from './version.ts'
+import { isWorkTypeAllowed, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from './work-types.ts'
 
 /**
  * All reasons against running `task` on `candidate`; empty when the node is eligible. The list is complete, so that a person sees everything that must
  * change. It starts with the options of the task, followed by admin orders, the settings of this node, the state of the worker, and its hardware.
  */
-export function objections(
+export function findObjections(
   task: PlacementTask,
   candidate: Candidate,
   policy: PlacementPolicy,
@@ -75,8 +75,11 @@ function objectToWay(
   if (!remoteExecuteEnabled) found.push('remote_execute_disabled')
   if (!leaseGatingEnabled) found.push('lease_gating_disabled')
   if (isOutsideCanary === true) found.push('outside_canary')
-  const isMet = fitsMatrix(workType, surface, { gatesOpen, isNamed: on === nodeId || group !== undefined })
-  const { otherwise } = RULES[WORK_TYPE_MATRIX[workType][surface]]
+  const isMet = isWorkTypeAllowed(workType, surface, {
+    gatesOpen,
+    isNamed: on === nodeId || group !== undefined,
+  })
+  const { otherwise } = WORK_TYPE_RULES[WORK_TYPE_MATRIX[workType][surface]]
   if (!isMet && otherwise !== undefined) found.push(otherwise)
 }
 
@@ -113,23 +116,24 @@ function objectToMachine(
   const { id, function: called, resources } = task
   const { functions, reservedFor } = candidate
   if (called !== undefined && !functions.includes(called)) found.push('function_not_registered')
-  if (isFull(task, candidate)) found.push('worker_full')
+  if (isAtTaskLimit(task, candidate)) found.push('worker_full')
   const lack = cpus < (resources.cpus ?? 0) ? 'cores_missing' : capacityObjection(task, candidate)
   if (lack !== undefined) found.push(lack)
   if (labelsMissing(labels, resources.labels).length > 0) found.push('label_missing')
   if (resources.image !== undefined && engine === undefined)
     found.push(candidate.knowsImages === true ? 'engine_missing' : 'images_missing')
   if (resources.image !== undefined && isEngineDown === true) found.push('engine_down')
-  if (hasLimits(resources)) found.push(...limitObjections(resources, limitBlockers))
+  if (hasLimits(resources)) found.push(...findLimitBlockers(resources, limitBlockers))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return
   // The GPUs are unknown while their driver has a problem, so the task can wait until that is solved.
   const problem =
-    (acceptsKind(resources, 'nvidia') ? gpuProblem : undefined) ??
-    (acceptsKind(resources, 'amd') ? amdProblem : undefined)
-  if (problem !== undefined && ofAcceptedKinds(resources, gpus).length === 0) return void found.push(problem)
-  if (!isAtLeast(driver, resources.min_driver)) found.push('driver_too_old')
-  if (!isAtLeast(cuda, resources.min_cuda)) found.push('cuda_too_old')
+    (acceptsGpuKind(resources, 'nvidia') ? gpuProblem : undefined) ??
+    (acceptsGpuKind(resources, 'amd') ? amdProblem : undefined)
+  if (problem !== undefined && filterAcceptedGpus(resources, gpus).length === 0)
+    return void found.push(problem)
+  if (!isVersionAtLeast(driver, resources.min_driver)) found.push('driver_too_old')
+  if (!isVersionAtLeast(cuda, resources.min_cuda)) found.push('cuda_too_old')
   if (reservedFor !== undefined && reservedFor !== id) found.push('reserved_for_earlier')
   found.push(...deviceObjections(resources, gpus))
 }

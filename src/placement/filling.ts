@@ -1,8 +1,8 @@
 /** Finds the machines that array members can fill, and the workers at which a waiting task queues. */
 
 import { isShortage, type NodeId, type PeerId, type Reason, reservationOf } from '../base/index.ts'
-import { objections } from './eligibility.ts'
-import type { Candidate, Choice, PlacementPolicy, PlacementTask } from './plan.ts'
+import { findObjections } from './eligibility.ts'
+import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
 
 /** Short-lived objections. Suspicion is one: a machine that has just woken or lost a connection briefly suspects its peers. */
 const BRIEF: ReadonlySet<Reason> = new Set<Reason>([
@@ -17,14 +17,14 @@ const BRIEF: ReadonlySet<Reason> = new Set<Reason>([
 const isOnlyBusy = (against: readonly Reason[]): boolean => against.every((reason) => BRIEF.has(reason))
 
 /** A task that reserves cores or memory runs on its submitter only if the submitter accepts remote work or no other node could run it. */
-export function sparingHome(
+export function withLocalNodeSpared(
   task: PlacementTask,
   candidates: readonly Candidate[],
   policy: PlacementPolicy,
 ): PlacementPolicy {
   const isSpared = reservesWithoutGpus(task) && policy.author === undefined
   if (!isSpared || candidates.some(({ self, remoteExecute }) => self && remoteExecute)) return policy
-  const hasOther = candidates.some((one) => !one.self && isOnlyBusy(objections(task, one, policy)))
+  const hasOther = candidates.some((one) => !one.self && isOnlyBusy(findObjections(task, one, policy)))
   return hasOther ? { ...policy, sparesHome: true } : policy
 }
 
@@ -32,14 +32,14 @@ export const reservesWithoutGpus = ({ resources, group }: PlacementTask): boolea
   group === undefined && (resources.gpus ?? 0) === 0 && reservationOf(resources) !== undefined
 
 /** The cores of all machines that could run the task now, if they were idle. */
-export function coresFor(
+export function countEligibleCores(
   task: PlacementTask,
   candidates: readonly Candidate[],
   given: PlacementPolicy,
 ): number {
-  const policy = sparingHome(task, candidates, given)
+  const policy = withLocalNodeSpared(task, candidates, given)
   return candidates
-    .filter((one) => isOnlyBusy(objections(task, one, policy)))
+    .filter((one) => isOnlyBusy(findObjections(task, one, policy)))
     .reduce((sum, { capacity }) => sum + (capacity?.total.cores ?? 0), 0)
 }
 
@@ -47,23 +47,23 @@ export function coresFor(
  * The workers at which a waiting task queues: those that lack only free cores or memory. A filler does not queue where only this node's
  * tasks block it, because it is the smallest of them and this node sees them end.
  */
-export function linesFor(
+export function findWorkersToQueueAt(
   task: PlacementTask,
   candidates: readonly Candidate[],
   given: PlacementPolicy,
 ): readonly PeerId[] {
   if (reservationOf(task.resources) === undefined || task.group !== undefined) return []
-  const policy = sparingHome(task, candidates, given)
+  const policy = withLocalNodeSpared(task, candidates, given)
   const isSmallest = task.isFiller === true && task.resources.memory_mib === undefined
   return candidates.flatMap((one) => {
     const { isCounted = false, isContested, shortage } = one.capacity ?? {}
     if (!isCounted || (isSmallest && !isContested && shortage === undefined)) return []
-    return objections(task, one, policy).every(isShortage) ? one.peer : []
+    return findObjections(task, one, policy).every(isShortage) ? one.peer : []
   })
 }
 
 /** For an unplaced task, the node closest to eligible, provided that it lacks only free cores or memory. */
-export const lacksOnlyFree = (choice: Choice): NodeId | undefined =>
+export const findNearestBusyNode = (choice: PlacementChoice): NodeId | undefined =>
   choice.surface === 'none' && choice.nearest?.reasons.every(isShortage) === true
     ? choice.nearest.nodeId
     : undefined

@@ -4,7 +4,7 @@ import { chooseGroup } from './group-choice.ts'
 import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'
 
 /** @returns `undefined` when the requirements of the task stay as they are. */
-export function settledKind(
+export function resolveGpuKind(
   task: PlacementTask,
   candidates: readonly Candidate[],
   policy: PlacementPolicy,

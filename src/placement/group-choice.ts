@@ -1,19 +1,19 @@
 /** Chooses all machines of a task that needs several, or none. */
 import { present } from '../base/index.ts'
-import { objections } from './eligibility.ts'
-import { canPass } from './passing.ts'
-import type { Candidate, Choice, PlacementPolicy, PlacementTask } from './plan.ts'
+import { findObjections } from './eligibility.ts'
+import { isTransientReason } from './passing.ts'
+import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
 import { comparePreference, pointsOf, scoreOf } from './score.ts'
 
 export function chooseGroup(
   task: PlacementTask,
   candidates: readonly Candidate[],
   policy: PlacementPolicy,
-): Choice {
+): PlacementChoice {
   const { size, on } = present(task.group, 'the machines of a group')
   const best = candidates
-    .map((candidate) => ({ candidate, against: objections(task, candidate, policy) }))
-    .filter(({ against }) => against.every(canPass))
+    .map((candidate) => ({ candidate, against: findObjections(task, candidate, policy) }))
+    .filter(({ against }) => against.every(isTransientReason))
     .map((one) => ({
       ...one,
       points: one.against.length === 0 ? pointsOf(scoreOf(task, one.candidate, policy)) : 0,

@@ -1,26 +1,32 @@
 /** placement: a pure core that chooses the node for a task, with the reasons for and against every candidate. */
 
-export { largestMachine, withReservation } from './capacity.ts'
-export { type Device, deviceObjections, fitDevices, kindOf } from './devices.ts'
-export { explain } from './explain.ts'
-export { coresFor, lacksOnlyFree, linesFor } from './filling.ts'
-export { settledKind } from './gpu-kind.ts'
-export { type ModelCandidate, type ModelVerdict, mayAnswer, rankModels } from './model-choice.ts'
+export { describeLargestMachine, withReservation } from './capacity.ts'
+export { chooseGpusForTask, type Device, deviceObjections, kindOf } from './devices.ts'
+export { explainPlacement } from './explain.ts'
+export { countEligibleCores, findNearestBusyNode, findWorkersToQueueAt } from './filling.ts'
+export { resolveGpuKind } from './gpu-kind.ts'
+export { canAnswerSoon, type ModelCandidate, type ModelVerdict, rankModels } from './model-choice.ts'
 export { gpusToClear, hasModelOnGpu, serverToStop } from './model-space.ts'
-export { referenceOf, samenessOf, type VariantFacts } from './model-variants.ts'
-export { canPass } from './passing.ts'
+export { compareModelVariants, pickReferenceServer, type VariantFacts } from './model-variants.ts'
+export { isTransientReason } from './passing.ts'
 export { choose, mayRunOn, place } from './place.ts'
 export type {
   Candidate,
   Capacity,
-  Choice,
   Machine,
+  MachineSleepState,
+  PlacementChoice,
   PlacementPlan,
   PlacementPolicy,
   PlacementTask,
-  Sleep,
 } from './plan.ts'
-export { missingSwitches } from './switches.ts'
-export { placeWaiting, type Share, type Waiting, weightOf, withGpusOf } from './waiting.ts'
+export { explainBlockingSettings } from './switches.ts'
+export {
+  fairShareWeightOf,
+  placeWaiting,
+  type SessionShare,
+  type TaskAwaitingPlacement,
+  withGpusOf,
+} from './waiting.ts'
 export { machinesToWake } from './waking.ts'
-export { fitsMatrix, RULES, SURFACES, type Surface, WORK_TYPE_MATRIX } from './work-types.ts'
+export { isWorkTypeAllowed, SURFACES, type Surface, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from './work-types.ts'

@@ -107,5 +107,5 @@ const WORTH_WAITING: ReadonlySet<Reason> = new Set<Reason>([
 ])
 
 /** Whether the server can answer now, or probably soon. */
-export const mayAnswer = ({ objections }: ModelVerdict<unknown>): boolean =>
+export const canAnswerSoon = ({ objections }: ModelVerdict<unknown>): boolean =>
   objections.every((reason) => WORTH_WAITING.has(reason))

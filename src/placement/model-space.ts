@@ -1,9 +1,9 @@
 /** Decides which models to unload from a GPU or from memory. A model is unloaded only if that lets other work start. */
 import type { PeerId } from '../base/index.ts'
-import { type Device, fitDevices } from './devices.ts'
+import { chooseGpusForTask, type Device } from './devices.ts'
 import { choose } from './place.ts'
 import type { Candidate, PlacementPolicy } from './plan.ts'
-import { type Waiting, withTask } from './waiting.ts'
+import { type TaskAwaitingPlacement, withTask } from './waiting.ts'
 
 const isServing = ({ reason }: Device): boolean => reason === 'gpu_serving'
 
@@ -11,7 +11,7 @@ export const hasModelOnGpu = ({ machine }: Candidate): boolean => machine?.gpus.
 
 /** @param waiting unplaced tasks, in scheduling order. @returns uuids of GPUs, by node. */
 export function gpusToClear(
-  waiting: readonly Pick<Waiting, 'task' | 'exclude'>[],
+  waiting: readonly Pick<TaskAwaitingPlacement, 'task' | 'exclude'>[],
   candidates: readonly Candidate[],
   policy: Omit<PlacementPolicy, 'exclude'>,
 ): ReadonlyMap<PeerId, readonly string[]> {
@@ -22,7 +22,9 @@ export function gpusToClear(
     const at = nodes.findIndex(({ peer }) => choice.surface !== 'none' && peer === choice.peer)
     const node = nodes[at]
     if (node?.machine === undefined) continue
-    const taken = new Set(fitDevices(task.resources, node.machine.gpus)?.devices.map(({ uuid }) => uuid))
+    const taken = new Set(
+      chooseGpusForTask(task.resources, node.machine.gpus)?.devices.map(({ uuid }) => uuid),
+    )
     const uuids =
       candidates[at]?.machine?.gpus.flatMap((gpu) =>
         isServing(gpu) && taken.has(gpu.uuid) ? [gpu.uuid] : [],

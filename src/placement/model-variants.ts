@@ -12,7 +12,7 @@ type Sameness = 'same' | 'different' | 'unknown'
 
 const SIZE_TOLERANCE = 0.1
 
-export function samenessOf(one: VariantFacts, other: VariantFacts): Sameness {
+export function compareModelVariants(one: VariantFacts, other: VariantFacts): Sameness {
   const methodOf = ({ weights }: VariantFacts): string | undefined => weights?.split(':')[0]
   if (one.weights !== undefined && methodOf(one) === methodOf(other))
     return one.weights === other.weights ? 'same' : 'different'
@@ -28,7 +28,7 @@ interface Holder {
 }
 
 /** Picks the server whose model is the reference for a name. Load and the requesting machine are ignored, so the choice is stable. */
-export function referenceOf<Of extends Holder>(holders: readonly Of[]): Of | undefined {
+export function pickReferenceServer<Of extends Holder>(holders: readonly Of[]): Of | undefined {
   const isLast = ({ node }: Of): number => Number(node.lending === 'last')
   return holders.toSorted(
     (one, other) =>

@@ -30,4 +30,4 @@ const PASSING: ReadonlySet<Reason> = new Set<Reason>([
   'engine_down',
 ])
 
-export const canPass = (reason: Reason): boolean => PASSING.has(reason)
+export const isTransientReason = (reason: Reason): boolean => PASSING.has(reason)

@@ -7,13 +7,20 @@
  */
 
 import { assert, type PeerId, type Reason } from '../base/index.ts'
-import { conditionsOf } from './conditions.ts'
-import { objections } from './eligibility.ts'
-import { sparingHome } from './filling.ts'
+import { describeRequiredChanges } from './conditions.ts'
+import { findObjections } from './eligibility.ts'
+import { withLocalNodeSpared } from './filling.ts'
 import { chooseGroup } from './group-choice.ts'
-import { canPass } from './passing.ts'
-import type { Candidate, Choice, PlacementPlan, PlacementPolicy, PlacementTask, Verdict } from './plan.ts'
-import { comparePreference, pointsOf, type Ranked, scoreOf, WORSE } from './score.ts'
+import { isTransientReason } from './passing.ts'
+import type {
+  Candidate,
+  PlacementChoice,
+  PlacementPlan,
+  PlacementPolicy,
+  PlacementTask,
+  Verdict,
+} from './plan.ts'
+import { comparePreference, pointsOf, type RankedCandidate, scoreOf, WORSE_SCORE_REASONS } from './score.ts'
 
 /**
  * Chooses the named node if `task.on` is set. Otherwise it chooses the best eligible other node, or this node if there is none.
@@ -24,19 +31,19 @@ export function choose(
   task: PlacementTask,
   candidates: readonly Candidate[],
   given: PlacementPolicy,
-): Choice {
+): PlacementChoice {
   if (task.group !== undefined) return chooseGroup(task, candidates, given)
   const policy = policyFor(task, candidates, given)
-  let best: Ranked | undefined
+  let best: RankedCandidate | undefined
   let nearest: Obstructed | undefined
   let selves = 0
   for (const candidate of candidates) {
     if (candidate.self) selves += 1
-    const against = objections(task, candidate, policy)
+    const against = findObjections(task, candidate, policy)
     if (against.length === 0) {
       const ranked = { candidate, points: pointsOf(scoreOf(task, candidate, policy)) }
       if (best === undefined || comparePreference(task, ranked, best) < 0) best = ranked
-    } else if (best === undefined && against.every(canPass)) {
+    } else if (best === undefined && against.every(isTransientReason)) {
       const obstructed = { candidate, against }
       if (nearest === undefined || compareDistance(obstructed, nearest) < 0) nearest = obstructed
     }
@@ -83,7 +90,9 @@ export function mayRunOn(
   isAsked: (peer: PeerId) => boolean,
 ): boolean {
   const policy = policyFor(task, candidates, given)
-  return candidates.some((one) => isAsked(one.peer) && objections(task, one, policy).every(canPass))
+  return candidates.some(
+    (one) => isAsked(one.peer) && findObjections(task, one, policy).every(isTransientReason),
+  )
 }
 
 /** Adds the policy fields that depend on the whole set of candidates. */
@@ -92,12 +101,13 @@ function policyFor(
   candidates: readonly Candidate[],
   given: PlacementPolicy,
 ): PlacementPolicy {
-  const policy = sparingHome(task, candidates, given)
+  const policy = withLocalNodeSpared(task, candidates, given)
   const isFree = task.on === undefined && task.group === undefined
   if (!isFree || !candidates.some((one) => one.hasUnreliableClock)) return policy
   const [only, second] = candidates.filter(
     (one) =>
-      one.machine !== undefined && objections(task, one, { ...policy, onlyMachine: one.peer }).every(canPass),
+      one.machine !== undefined &&
+      findObjections(task, one, { ...policy, onlyMachine: one.peer }).every(isTransientReason),
   )
   return only === undefined || second !== undefined ? policy : { ...policy, onlyMachine: only.peer }
 }
@@ -110,9 +120,9 @@ function verdictOn(
   policy: PlacementPolicy,
 ): Verdict {
   const { peer, nodeId } = candidate
-  const against = objections(task, candidate, policy)
+  const against = findObjections(task, candidate, policy)
   if (against.length > 0 || chosen === undefined) {
-    const conditions = conditionsOf(task, candidate, against)
+    const conditions = describeRequiredChanges(task, candidate, against)
     return { peer, nodeId, eligible: false, reasons: against, conditions, score: undefined }
   }
   const reasons = candidate === chosen ? [why] : whyNotChosen(task, candidate, chosen, policy)
@@ -143,7 +153,7 @@ function whyChosen(
   if (task.resources.min_vram_mib === undefined) return 'local_queue_default'
   const lacksMemory = candidates.some(
     (candidate) =>
-      objections(task, candidate, policy).every((reason) => ABOUT_MEMORY.has(reason)) && !candidate.self,
+      findObjections(task, candidate, policy).every((reason) => ABOUT_MEMORY.has(reason)) && !candidate.self,
   )
   return lacksMemory ? 'local_queue_fallback_insufficient_vram' : 'local_queue_default'
 }
@@ -166,7 +176,7 @@ function whyNotChosen(
   if (candidate.self && task.typedOn === undefined) return ['local_is_last_resort']
   const [own, best] = [candidate, chosen].map((one) => scoreOf(task, one, policy))
   if (own === undefined || best === undefined || pointsOf(own) === pointsOf(best)) return ['equal_to_chosen']
-  return WORSE.flatMap(([part, reason]) => (own[part] > best[part] ? [reason] : []))
+  return WORSE_SCORE_REASONS.flatMap(([part, reason]) => (own[part] > best[part] ? [reason] : []))
 }
 
 /** The reason against the requested node, or the general reason if none was requested. */
@@ -174,5 +184,7 @@ function whyNever(task: PlacementTask, candidates: readonly Candidate[], policy:
   if (task.on === undefined) return 'no_eligible_node'
   const requested = candidates.find(({ nodeId }) => nodeId === task.on)
   if (requested === undefined) return 'requested_node_unknown'
-  return objections(task, requested, policy).find((reason) => !canPass(reason)) ?? 'no_eligible_node'
+  return (
+    findObjections(task, requested, policy).find((reason) => !isTransientReason(reason)) ?? 'no_eligible_node'
+  )
 }

@@ -1,4 +1,13 @@
-import type { Amount, GpuKind, NodeId, PeerId, Reason, Resources, TaskId, WorkType } from '../base/index.ts'
+import type {
+  GpuKind,
+  NodeId,
+  PeerId,
+  Reason,
+  ResourceAmount,
+  Resources,
+  TaskId,
+  WorkType,
+} from '../base/index.ts'
 import type { Device } from './devices.ts'
 import type { Surface } from './work-types.ts'
 
@@ -54,7 +63,7 @@ export interface Machine {
   /** Its container engine. */
   readonly engine?: string | undefined
   readonly isEngineDown?: boolean
-  /** See `limitObjections`. */
+  /** See `findLimitBlockers`. */
   readonly limitBlockers?: readonly string[] | undefined
 }
 
@@ -62,12 +71,12 @@ export interface Machine {
 export interface Capacity {
   /** Whether the worker tracks reservations of cores and memory itself. Older versions report only their core count. */
   readonly isCounted: boolean
-  readonly total: Amount
+  readonly total: ResourceAmount
   /** Usage without a reservation, mostly by the owner's programs. These cores can still be reserved; this memory cannot. */
-  readonly otherUse: Amount
-  readonly reserved: Amount
+  readonly otherUse: ResourceAmount
+  readonly reserved: ResourceAmount
   /** The share taken by short array members, several of which are offered for the same core. */
-  readonly overbooked: Amount
+  readonly overbooked: ResourceAmount
   /** Tasks that have reserved cores, and those that have not. */
   readonly reservingTasks: number
   readonly plainTasks: number
@@ -81,7 +90,7 @@ export interface Capacity {
 }
 
 /** The state of an offline machine that may be woken. */
-export interface Sleep {
+export interface MachineSleepState {
   readonly state: 'asleep' | 'waking' | 'not_woken'
   /** For people, such as `desk is asleep; woken 20 s ago`. */
   readonly notice: string
@@ -96,7 +105,7 @@ export interface Candidate {
   /** The status of the node in the membership protocol. */
   readonly status: 'unseen' | 'alive' | 'suspect' | 'dead' | 'left'
   readonly connected: boolean
-  readonly sleep?: Sleep | undefined
+  readonly sleep?: MachineSleepState | undefined
   /** The admin order that keeps new tasks from the node; `undefined` when there is none. */
   readonly barredBy: 'quarantined' | 'retired' | 'maintenance' | undefined
   /** Why the node takes only tasks that name it, besides those that it places itself. */
@@ -196,7 +205,7 @@ export interface Verdict {
 type Machines = readonly Pick<Candidate, 'peer' | 'nodeId'>[]
 
 /** A decision without the verdicts. */
-export type Choice =
+export type PlacementChoice =
   | {
       readonly surface: Surface
       readonly peer: PeerId
@@ -216,7 +225,7 @@ export type Choice =
     }
 
 /** A decision with its verdicts. */
-export type PlacementPlan = Choice & {
+export type PlacementPlan = PlacementChoice & {
   /** One verdict for each candidate, in the order of their node ids. */
   readonly verdicts: readonly Verdict[]
 }

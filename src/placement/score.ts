@@ -13,17 +13,17 @@
 
 import type { PeerId, Reason, Resources, TaskId } from '../base/index.ts'
 import { idleCores } from './capacity.ts'
-import { type Device, fitDevices, isApu } from './devices.ts'
+import { chooseGpusForTask, type Device, isApu } from './devices.ts'
 import type { Candidate, PlacementPolicy, PlacementTask, Score } from './plan.ts'
 
 /** An eligible node with its points. */
-export interface Ranked {
+export interface RankedCandidate {
   readonly candidate: Candidate
   readonly points: number
 }
 
 /** The reason reported when a node scores worse in each part, the most important first. */
-export const WORSE: readonly (readonly [part: keyof Score, reason: Reason])[] = [
+export const WORSE_SCORE_REASONS: readonly (readonly [part: keyof Score, reason: Reason])[] = [
   ['owner', 'lent_less_gladly'],
   ['fit', 'larger_than_needed'],
   ['link', 'further_away'],
@@ -66,7 +66,7 @@ export function scoreOf(
 
 function fitOf(resources: Resources, gpus: readonly Device[]): number {
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
-  const fit = count === 0 ? undefined : fitDevices(resources, gpus)
+  const fit = count === 0 ? undefined : chooseGpusForTask(resources, gpus)
   if (fit === undefined) return 0
   const spareMib = fit.devices.reduce((sum, { memoryMib }) => sum + memoryMib - vram, 0)
   return (
@@ -80,7 +80,11 @@ function fitOf(resources: Resources, gpus: readonly Device[]): number {
 export const pointsOf = ({ load, link, fit, owner }: Score): number => load + link + fit + owner
 
 /** Negative when `a` is preferred. The order is total, so the result is never 0 for two different peers. */
-export function comparePreference({ id: taskId, typedOn }: PlacementTask, a: Ranked, b: Ranked): number {
+export function comparePreference(
+  { id: taskId, typedOn }: PlacementTask,
+  a: RankedCandidate,
+  b: RankedCandidate,
+): number {
   const [one, other] = [a.candidate, b.candidate]
   return (
     (typedOn === undefined ? Number(one.self) - Number(other.self) : 0) ||

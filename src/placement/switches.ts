@@ -4,7 +4,7 @@ import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'
  * Explains which settings block a task from all other nodes, and how to change them; `undefined` if settings are not the cause. No
  * machine accepts remote work by default, so this is the first blocker in a new mesh.
  */
-export function missingSwitches(
+export function explainBlockingSettings(
   { on, isOutsideCanary }: Pick<PlacementTask, 'on' | 'isOutsideCanary'>,
   candidates: readonly Candidate[],
   { remoteExecuteEnabled, leaseGatingEnabled }: PlacementPolicy,

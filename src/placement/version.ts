@@ -1,5 +1,5 @@
 /** Whether `has` (`550.54.14`) is the version `needed` (`550.54`) or a later one. An unknown version is not sufficient. */
-export function isAtLeast(has: string | undefined, needed: string | undefined): boolean {
+export function isVersionAtLeast(has: string | undefined, needed: string | undefined): boolean {
   if (needed === undefined) return true
   if (has === undefined) return false
   const own = has.split('.').map(Number)

@@ -12,12 +12,12 @@
 
 import { LIMITS, type PeerId, present, type TaskId } from '../base/index.ts'
 import { withReservation } from './capacity.ts'
-import { fitDevices } from './devices.ts'
+import { chooseGpusForTask } from './devices.ts'
 import { reservesWithoutGpus } from './filling.ts'
 import { choose } from './place.ts'
-import type { Candidate, Choice, PlacementPolicy, PlacementTask } from './plan.ts'
+import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
 
-export interface Waiting {
+export interface TaskAwaitingPlacement {
   readonly task: PlacementTask
   readonly priority: number
   readonly session: string
@@ -27,7 +27,7 @@ export interface Waiting {
 }
 
 /** A session's current usage, for fair scheduling. */
-export interface Share {
+export interface SessionShare {
   /** GPUs of its running tasks. A task without GPUs counts as one. */
   readonly atWork: number
   /** The sequence number of the session's latest placement; 0 if it had none. */
@@ -35,16 +35,16 @@ export interface Share {
 }
 
 interface Turn {
-  readonly waiting: Waiting
-  readonly choice: Choice
+  readonly waiting: TaskAwaitingPlacement
+  readonly choice: PlacementChoice
 }
 
 /** Tries to place all waiting tasks in scheduling order. @param shares by session; a missing session has no share yet. */
 export function placeWaiting(
-  waiting: readonly Waiting[],
+  waiting: readonly TaskAwaitingPlacement[],
   candidates: readonly Candidate[],
   policy: Omit<PlacementPolicy, 'exclude'>,
-  shares: ReadonlyMap<string, Share>,
+  shares: ReadonlyMap<string, SessionShare>,
 ): { readonly turns: readonly Turn[]; readonly reserved: ReadonlyMap<PeerId, TaskId> } {
   const nodes = [...candidates]
   const got = new Map(shares)
@@ -60,7 +60,10 @@ export function placeWaiting(
     turns.push({ waiting: next, choice })
     if (choice.surface !== 'none') {
       const { atWork } = got.get(session) ?? NOTHING
-      got.set(session, { atWork: atWork + weightOf(task) * (task.group?.size ?? 1), lastTurn: ++turn })
+      got.set(session, {
+        atWork: atWork + fairShareWeightOf(task) * (task.group?.size ?? 1),
+        lastTurn: ++turn,
+      })
     }
     for (const [at, node] of nodesOf(choice, nodes)) {
       if (choice.surface !== 'none') nodes[at] = withTask(node, task)
@@ -74,7 +77,10 @@ export function placeWaiting(
 }
 
 /** The nodes that a task gets or waits for, with their positions. */
-function nodesOf(choice: Choice, nodes: readonly Candidate[]): readonly (readonly [number, Candidate])[] {
+function nodesOf(
+  choice: PlacementChoice,
+  nodes: readonly Candidate[],
+): readonly (readonly [number, Candidate])[] {
   return (choice.group ?? [choice.surface === 'none' ? choice.nearest : choice]).flatMap((named) => {
     const at = nodes.findIndex(({ nodeId }) => nodeId === named?.nodeId)
     const node = nodes[at]
@@ -83,7 +89,7 @@ function nodesOf(choice: Choice, nodes: readonly Candidate[]): readonly (readonl
 }
 
 /** How much a task adds to the share of its session. */
-export const weightOf = ({ resources }: PlacementTask): number => Math.max(1, resources.gpus ?? 0)
+export const fairShareWeightOf = ({ resources }: PlacementTask): number => Math.max(1, resources.gpus ?? 0)
 
 /** The node as it will be when it also runs the task. */
 export function withTask(node: Candidate, task: PlacementTask): Candidate {
@@ -94,7 +100,7 @@ export function withTask(node: Candidate, task: PlacementTask): Candidate {
 /** Like `withTask`, but without reserving the task's cores and memory. */
 export function withGpusOf(node: Candidate, { resources }: PlacementTask): Candidate {
   const { machine, runningTasks } = node
-  const taken = new Set(machine === undefined ? [] : fitDevices(resources, machine.gpus)?.devices)
+  const taken = new Set(machine === undefined ? [] : chooseGpusForTask(resources, machine.gpus)?.devices)
   const { share_gpu, min_vram_mib: vram = 0 } = resources
   const gpus = machine?.gpus.map((device) =>
     taken.has(device)
@@ -112,12 +118,12 @@ export function withGpusOf(node: Candidate, { resources }: PlacementTask): Candi
   }
 }
 
-const NOTHING: Share = { atWork: 0, lastTurn: 0 }
+const NOTHING: SessionShare = { atWork: 0, lastTurn: 0 }
 
 /** Waiting tasks of one session and priority. The list is never empty, and the oldest task is at its end. */
-type Line = Waiting[]
+type Line = TaskAwaitingPlacement[]
 
-function linesOf(waiting: readonly Waiting[]): Set<Line> {
+function linesOf(waiting: readonly TaskAwaitingPlacement[]): Set<Line> {
   const lines = new Map<string, Line>()
   for (const one of waiting) {
     const key = `${one.priority} ${one.session}`
@@ -130,13 +136,13 @@ function linesOf(waiting: readonly Waiting[]): Set<Line> {
 }
 
 /** The queue whose oldest task is placed next. */
-function firstOf(lines: ReadonlySet<Line>, got: ReadonlyMap<string, Share>): Line | undefined {
+function firstOf(lines: ReadonlySet<Line>, got: ReadonlyMap<string, SessionShare>): Line | undefined {
   let first: Line | undefined
   for (const line of lines) if (first === undefined || compareTurns(line, first, got) < 0) first = line
   return first
 }
 
-function compareTurns(line: Line, otherLine: Line, got: ReadonlyMap<string, Share>): number {
+function compareTurns(line: Line, otherLine: Line, got: ReadonlyMap<string, SessionShare>): number {
   const [one, other] = [present(line.at(-1), 'a task'), present(otherLine.at(-1), 'a task')]
   const [own, others] = [got.get(one.session) ?? NOTHING, got.get(other.session) ?? NOTHING]
   return (
@@ -147,5 +153,5 @@ function compareTurns(line: Line, otherLine: Line, got: ReadonlyMap<string, Shar
   )
 }
 
-const compareAges = (one: Waiting, other: Waiting): number =>
+const compareAges = (one: TaskAwaitingPlacement, other: TaskAwaitingPlacement): number =>
   other.waitedMs - one.waitedMs || (one.task.id < other.task.id ? -1 : 1)

@@ -14,7 +14,7 @@ export const SURFACES = {
 export type Surface = keyof typeof SURFACES
 
 /** The meaning of each cell, and the reason against a node that does not satisfy it. Without lease gating, no task runs on another node at all. */
-export const RULES = {
+export const WORK_TYPE_RULES = {
   allowed: { means: 'may run there, with or without the lease authority', otherwise: undefined },
   lease_gated: { means: 'may run there under a lease', otherwise: undefined },
   gated: {
@@ -28,7 +28,7 @@ export const RULES = {
   },
   out_of_scope: { means: 'may not run there', otherwise: 'work_type_out_of_scope' },
 } as const satisfies Record<string, { readonly means: string; readonly otherwise: Reason | undefined }>
-type Rule = keyof typeof RULES
+type Rule = keyof typeof WORK_TYPE_RULES
 
 /**
  * Training over an overlay is gated, because it transfers more data than its owner may expect and its lease depends on a third-party
@@ -41,7 +41,7 @@ export const WORK_TYPE_MATRIX: Readonly<Record<WorkType, Readonly<Record<Surface
   collectives: { local: 'allowed', lan: 'pilot', overlay: 'out_of_scope', cloud: 'out_of_scope' },
 }
 
-export function fitsMatrix(
+export function isWorkTypeAllowed(
   workType: WorkType,
   surface: Surface,
   { gatesOpen, isNamed }: { readonly gatesOpen: boolean; readonly isNamed: boolean },

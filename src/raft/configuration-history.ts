@@ -1,5 +1,5 @@
 import { type LogIndex, type PeerId, present } from '../base/index.ts'
-import { type Configuration, isVoter, members } from './configuration.ts'
+import { type Configuration, isVoter, votersAndLearners } from './configuration.ts'
 
 interface Placed {
   readonly index: LogIndex
@@ -83,7 +83,7 @@ export class ConfigurationHistory {
    * All servers that should get the log. A server that is being removed still gets it until its removal is committed.
    */
   everybody(): ReadonlySet<PeerId> {
-    return new Set(this.live.flatMap((placed) => [...members(placed.configuration)]))
+    return new Set(this.live.flatMap((placed) => [...votersAndLearners(placed.configuration)]))
   }
 
   /** The newest committed configuration and those after it. */

@@ -66,14 +66,14 @@ export function allVoters(configuration: Configuration): ReadonlySet<PeerId> {
 }
 
 /** All peers that get the log. */
-export function members(configuration: Configuration): ReadonlySet<PeerId> {
+export function votersAndLearners(configuration: Configuration): ReadonlySet<PeerId> {
   return new Set([...configuration.voters, ...configuration.votersOutgoing, ...configuration.learners])
 }
 
 /**
  * The next configuration on the way to the wanted one, or the reason why there is none. `current` must not be joint.
  */
-export function enterChange(
+export function planNextConfiguration(
   current: Configuration,
   wanted: WantedConfiguration,
 ): Configuration | 'nothing-to-change' | 'invalid-change' {

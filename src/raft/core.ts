@@ -39,10 +39,10 @@ import {
   advanceCommit,
   proposeChange,
   proposeCommand,
-  proposeLeave,
+  proposeLeaveJoint,
   tickLeader,
-  ticksToDuty,
-  ticksToVerdict,
+  ticksUntilLeaderSends,
+  ticksUntilLeaderTimeout,
 } from './leading.ts'
 import type { LogBase } from './log-base.ts'
 import type { SavedLog } from './log-store.ts'
@@ -58,15 +58,15 @@ import { Pledges } from './pledges.ts'
 import type { ProposeResult, ReadResult, TransferResult } from './proposal.ts'
 import { confirmReads, requestRead } from './reading.ts'
 import type { Ready, Role, RoleChange } from './ready.ts'
-import { answerStale, impossibility } from './reception.ts'
+import { answerStale, findProtocolViolation } from './reception.ts'
 import { hasMessagesToSend, sendMessages, sendSnapshot } from './replication.ts'
-import { restore } from './restore.ts'
+import { restoreRaftState } from './restore.ts'
 import type { RaftState } from './state.ts'
 import { HANDLED } from './state.ts'
 import { type RaftStatus, statusOf } from './status.ts'
 import { type Takeover, takeOver } from './takeover.ts'
 import { continueTransfer, startTransfer } from './transfer.ts'
-import { Writes } from './writes.ts'
+import { RaftWriteTracker } from './writes.ts'
 
 interface RaftCoreInit {
   readonly self: PeerId
@@ -89,7 +89,7 @@ export class RaftCore {
   readonly pledges = new Pledges()
   private readonly init: RaftCoreInit
   private state: RaftState
-  private writes: Writes
+  private writes: RaftWriteTracker
   private compaction: LogBase | undefined
   private reported: RoleChange
   private reportedConfiguration: Configuration
@@ -98,8 +98,8 @@ export class RaftCore {
   constructor(init: RaftCoreInit) {
     this.init = init
     const { self, saved, random, appliedIndex = saved.base.index } = init
-    this.state = restore({ self, saved, options: checkOptions(init.options), random, appliedIndex })
-    this.writes = new Writes(this.state, saved.hardState)
+    this.state = restoreRaftState({ self, saved, options: checkOptions(init.options), random, appliedIndex })
+    this.writes = new RaftWriteTracker(this.state, saved.hardState)
     this.reported = this.roleChange()
     this.reportedConfiguration = this.state.configuration
   }
@@ -116,8 +116,8 @@ export class RaftCore {
   rejoined(hardState: HardState, base: LogBase): void {
     const { self, options, random } = this.init
     const saved: SavedLog = { hardState, base, entries: [] }
-    this.state = restore({ self, options, random, saved, appliedIndex: base.index })
-    this.writes = new Writes(this.state, hardState)
+    this.state = restoreRaftState({ self, options, random, saved, appliedIndex: base.index })
+    this.writes = new RaftWriteTracker(this.state, hardState)
     this.compaction = undefined
   }
 
@@ -133,7 +133,7 @@ export class RaftCore {
   get ticksUntilDue(): number {
     const { state, leadership } = this
     const untilVerdict = this.ticksUntilVerdict
-    if (leadership !== undefined) return Math.min(untilVerdict, ticksToDuty(state, leadership))
+    if (leadership !== undefined) return Math.min(untilVerdict, ticksUntilLeaderSends(state, leadership))
     return state.isAlone ? 1 : untilVerdict
   }
 
@@ -141,7 +141,7 @@ export class RaftCore {
   get ticksUntilVerdict(): number {
     const { state, writes, leadership } = this
     if (leadership === undefined) return Math.max(1, state.ticksUntilTimeout)
-    return Math.max(1, Math.min(ticksToVerdict(state, leadership), writes.ticksUntilHanging))
+    return Math.max(1, Math.min(ticksUntilLeaderTimeout(state, leadership), writes.ticksUntilHanging))
   }
 
   /**
@@ -177,7 +177,7 @@ export class RaftCore {
   /** Handles a message from a peer. The caller has authenticated `message.from`. */
   step(message: RaftMessage): StepResult {
     const { state } = this
-    const refusal = impossibility(state, message)
+    const refusal = findProtocolViolation(state, message)
     if (refusal !== undefined) return { outcome: 'refused', reason: refusal }
     this.pledges.hear(message)
     if (state.isOverloaded) return { outcome: 'ignored', reason: 'overloaded' }
@@ -214,7 +214,7 @@ export class RaftCore {
   /** Ends a joint configuration with `leave: 'explicit'`, once it is committed. */
   leaveJoint(): ProposeResult {
     const { leadership } = this
-    return leadership === undefined ? this.notLeader() : proposeLeave(this.state, leadership)
+    return leadership === undefined ? this.notLeader() : proposeLeaveJoint(this.state, leadership)
   }
 
   /** Hands leadership over to `to`. Proposals are refused until `to` leads or an election timeout has passed. */

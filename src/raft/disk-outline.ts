@@ -9,7 +9,7 @@ interface TermSpan {
   readonly term: Term
 }
 
-export class DiskOutline {
+export class PersistedLogSummary {
   private readonly term: number
   private readonly baseIndex: number
   private readonly lastIndex: number

@@ -32,7 +32,7 @@ export class Leadership {
   /** The index of the last entry when the idle time began. */
   idleIndex = logIndex(0)
   learnerHeartbeatElapsed = 0
-  /** The value of `paceOf` at the last tick. */
+  /** The value of `heartbeatPaceOf` at the last tick. */
   pace = 1
   /** The pace that voters and learners expect: that of the last heartbeat, or 1 after any other message. */
   toldPace = { voters: 1, learners: 1 }

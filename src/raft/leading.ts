@@ -5,10 +5,10 @@
 import { type LogIndex, logIndex, type PeerId } from '../base/index.ts'
 import {
   type Configuration,
-  enterChange,
   isJoint,
   isVoter,
   leaveJoint,
+  planNextConfiguration,
   type WantedConfiguration,
 } from './configuration.ts'
 import { encodeConfiguration } from './configuration-codec.ts'
@@ -17,7 +17,7 @@ import { Leadership } from './leadership.ts'
 import { entryBytes } from './log.ts'
 import type { ProposalRefusal, ProposeResult } from './proposal.ts'
 import { hasQuorum, quorumIndex } from './quorum.ts'
-import { hasWork, heartbeatInterval, paceOf, sendAppends } from './replication.ts'
+import { hasWork, heartbeatInterval, heartbeatPaceOf, sendAppends } from './replication.ts'
 import type { RaftState } from './state.ts'
 import { tickTransfer } from './transfer.ts'
 
@@ -37,7 +37,7 @@ export function becomeLeader(state: RaftState): void {
 export function tickLeader(state: RaftState, leadership: Leadership): void {
   countIdleness(state, leadership)
   state.electionElapsed = quorumElapsed(state, leadership) + 1
-  leadership.pace = paceOf(state, leadership)
+  leadership.pace = heartbeatPaceOf(state, leadership)
   if (state.electionElapsed >= state.stretched(state.options.electionTicks, leadership.pace)) {
     state.electionElapsed = 0
     const isHeard = (peer: PeerId): boolean =>
@@ -61,7 +61,7 @@ export function tickLeader(state: RaftState, leadership: Leadership): void {
  * followers get a whole timeout to answer.
  */
 function quorumElapsed(state: RaftState, leadership: Leadership): number {
-  return paceOf(state, leadership) < leadership.pace ? 0 : state.electionElapsed
+  return heartbeatPaceOf(state, leadership) < leadership.pace ? 0 : state.electionElapsed
 }
 
 function countIdleness(state: RaftState, leadership: Leadership): void {
@@ -75,7 +75,7 @@ function countIdleness(state: RaftState, leadership: Leadership): void {
 }
 
 /** The number of ticks until `tickLeader` has something to send; at least 1. */
-export function ticksToDuty(state: RaftState, leadership: Leadership): number {
+export function ticksUntilLeaderSends(state: RaftState, leadership: Leadership): number {
   const { progress, heartbeatElapsed } = leadership
   if ([...progress.values()].some((each) => each.awaitsCommitUpdate(state.log))) return 1
   if (progress.size === 0) return Number.POSITIVE_INFINITY
@@ -83,8 +83,8 @@ export function ticksToDuty(state: RaftState, leadership: Leadership): number {
 }
 
 /** The number of ticks until the leader checks for silent servers: its quorum, or the target of a transfer. */
-export function ticksToVerdict(state: RaftState, leadership: Leadership): number {
-  const electionTicks = state.stretched(state.options.electionTicks, paceOf(state, leadership))
+export function ticksUntilLeaderTimeout(state: RaftState, leadership: Leadership): number {
+  const electionTicks = state.stretched(state.options.electionTicks, heartbeatPaceOf(state, leadership))
   const toTransferEnd = leadership.transfer?.ticksLeft ?? Number.POSITIVE_INFINITY
   return Math.min(electionTicks - quorumElapsed(state, leadership), toTransferEnd)
 }
@@ -105,11 +105,11 @@ export function proposeChange(
   wanted: WantedConfiguration,
 ): ProposeResult {
   if (isJoint(state.configuration)) return refused('configuration-pending')
-  return propose(state, leadership, () => enterChange(state.configuration, wanted))
+  return propose(state, leadership, () => planNextConfiguration(state.configuration, wanted))
 }
 
 /** Ends a joint configuration that does not end by itself. */
-export function proposeLeave(state: RaftState, leadership: Leadership): ProposeResult {
+export function proposeLeaveJoint(state: RaftState, leadership: Leadership): ProposeResult {
   const { configuration } = state
   return propose(state, leadership, () =>
     isJoint(configuration) ? leaveJoint(configuration) : 'nothing-to-change',
@@ -142,14 +142,14 @@ export function advanceCommit(state: RaftState, leadership: Leadership): void {
     )
     if (quorum <= log.commitIndex || log.termAt(quorum) !== state.term) return
     log.commitTo(quorum)
-    const isUpdate = state.configurations.commitTo(quorum)
+    const hasAdvanced = state.configurations.commitTo(quorum)
     if (isJoint(state.configuration)) {
       // The second entry of a change is proposed automatically, also by a leader that inherited the first.
       if (state.configuration.leave === 'auto' && quorum >= leadership.configurationBarrier)
         appendConfiguration(state, leadership, leaveJoint(state.configuration))
       // Removed learners stop receiving the log as soon as the joint configuration is committed.
-      else if (isUpdate) trackEverybody(state, leadership, logIndex(log.lastIndex + 1), true)
-    } else if (isUpdate && state.configurations.currentIndex <= quorum) {
+      else if (hasAdvanced) trackEverybody(state, leadership, logIndex(log.lastIndex + 1), true)
+    } else if (hasAdvanced && state.configurations.currentIndex <= quorum) {
       endChange(state, leadership)
     }
   }

@@ -25,20 +25,20 @@ export function takeoverIndex({ term, lastIndex }: LogEnd, now: UnixMs): LogInde
 }
 
 /** Whether the term comes from a takeover that the log does not contain. */
-export function isOutdated({ term, lastIndex }: LogEnd): boolean {
+export function isLogOutdated({ term, lastIndex }: LogEnd): boolean {
   return term - lastIndex > GAP
 }
 
 /** Whether the sender leads, or wants to lead, with an outdated log. Only version 0.1 does that. */
-export function leadsOutdated(message: RaftMessage): boolean {
+export function isFromOutdatedLeader(message: RaftMessage): boolean {
   switch (message.type) {
     case 'pre-vote-request':
     case 'vote-request':
-      return isOutdated(message)
+      return isLogOutdated(message)
     case 'append-request':
-      return isOutdated({ ...message, lastIndex: logIndex(message.prevIndex + message.entries.length) })
+      return isLogOutdated({ ...message, lastIndex: logIndex(message.prevIndex + message.entries.length) })
     case 'install-snapshot':
-      return isOutdated({ ...message, lastIndex: message.snapshot.index })
+      return isLogOutdated({ ...message, lastIndex: message.snapshot.index })
     default:
       return false
   }

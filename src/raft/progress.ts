@@ -176,18 +176,18 @@ export class Progress implements ProgressView {
 
   /** The follower has everything up to `matchIndex`. Returns whether this is new. */
   accepted(matchIndex: LogIndex, baseIndex: LogIndex): boolean {
-    const isUpdate = matchIndex > this.matchIndex
+    const hasAdvanced = matchIndex > this.matchIndex
     if (this.mode !== 'replicate' && matchIndex >= this.matchIndex) {
       // Snapshot mode ends as soon as the logs match, even if a different snapshot made them match.
       if (this.mode === 'probe' || matchIndex >= baseIndex) this.becomeReplicate(matchIndex)
       else if (matchIndex >= (this.snapshotEnd?.index ?? Number.POSITIVE_INFINITY))
         this.becomeProbe(logIndex(matchIndex + 1))
     }
-    if (isUpdate) this.matchIndex = matchIndex
-    this.isInTouch ||= isUpdate
+    if (hasAdvanced) this.matchIndex = matchIndex
+    this.isInTouch ||= hasAdvanced
     if (this.nextIndex <= matchIndex) this.nextIndex = logIndex(matchIndex + 1)
     this.free(matchIndex)
-    return isUpdate
+    return hasAdvanced
   }
 
   /**

@@ -5,15 +5,15 @@
 import { CodedError, type LogIndex, logIndex, term } from '../base/index.ts'
 import { decodeConfiguration } from './configuration-codec.ts'
 import type { AppendRequest, InstallSnapshot, RaftMessage, RefuseReason, StepResult } from './messages.ts'
-import { leadsOutdated } from './outdated-log.ts'
+import { isFromOutdatedLeader } from './outdated-log.ts'
 import type { RaftState } from './state.ts'
 
 /** The reason why no correct server would send this message here; `undefined` if one might. */
-export function impossibility(state: RaftState, message: RaftMessage): RefuseReason | undefined {
+export function findProtocolViolation(state: RaftState, message: RaftMessage): RefuseReason | undefined {
   if (message.to !== state.self || message.from === state.self) return 'misaddressed'
   if (message.type === 'append-request' && !isWellFormed(message)) return 'malformed-entries'
   if (message.type === 'install-snapshot' && !isPossible(message)) return 'malformed-snapshot'
-  if (leadsOutdated(message)) return 'outdated-log'
+  if (isFromOutdatedLeader(message)) return 'outdated-log'
   return undefined
 }
 

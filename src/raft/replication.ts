@@ -15,7 +15,7 @@ import type { RaftState } from './state.ts'
  * The heartbeat slowdown factor: `idlePace` while the leader is idle, otherwise 1. Slower failure detection is harmless then, because the
  * first new entry is sent at once and restores the usual pace.
  */
-export function paceOf(state: RaftState, leadership: Leadership): number {
+export function heartbeatPaceOf(state: RaftState, leadership: Leadership): number {
   const { idleAfterTicks, idlePace } = state.options
   const isIdle = leadership.idleElapsed >= idleAfterTicks && !hasWork(state, leadership)
   return isIdle ? idlePace : 1
@@ -26,7 +26,7 @@ export function paceOf(state: RaftState, leadership: Leadership): number {
  * followers must know that they have to wait longer.
  */
 export function heartbeatInterval(state: RaftState, leadership: Leadership): number {
-  const pace = Math.min(paceOf(state, leadership), leadership.toldPace.voters)
+  const pace = Math.min(heartbeatPaceOf(state, leadership), leadership.toldPace.voters)
   return pace > 1 ? state.options.idleHeartbeatTicks : state.options.heartbeatTicks
 }
 
@@ -68,7 +68,7 @@ export function sendAppends(state: RaftState, leadership: Leadership): void {
  * themselves.
  */
 function sendHeartbeats(state: RaftState, leadership: Leadership): void {
-  const pace = paceOf(state, leadership)
+  const pace = heartbeatPaceOf(state, leadership)
   const { toldPace } = leadership
   const learnerInterval = state.options.learnerHeartbeatTicks * Math.min(pace, toldPace.learners)
   const isForAll = leadership.learnerHeartbeatElapsed >= learnerInterval

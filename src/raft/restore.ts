@@ -29,7 +29,7 @@ interface RestoreInit {
 }
 
 /** @throws CodedError `store.corrupt` when the parts contradict each other. */
-export function restore(init: RestoreInit): RaftState {
+export function restoreRaftState(init: RestoreInit): RaftState {
   const { self, saved, options, random, appliedIndex } = init
   const hardState = saved.hardState ?? NEVER_WRITTEN
   checkSaved(saved, hardState, appliedIndex)
@@ -44,7 +44,7 @@ export function restore(init: RestoreInit): RaftState {
 }
 
 /** Builds a log base at `appliedIndex`, for discarding the log while keeping the applied state. */
-export function baseOf(saved: SavedLog, appliedIndex: LogIndex): LogBase {
+export function buildLogBase(saved: SavedLog, appliedIndex: LogIndex): LogBase {
   const { base, entries } = saved
   if (appliedIndex === base.index) return base
   const { term } = present(entries[appliedIndex - base.index - 1], 'an entry that is applied')

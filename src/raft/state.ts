@@ -13,7 +13,7 @@ import type { Leadership } from './leadership.ts'
 import type { RaftLog } from './log.ts'
 import type { RaftMessage, StepResult } from './messages.ts'
 import type { RaftOptions } from './options.ts'
-import { isOutdated } from './outdated-log.ts'
+import { isLogOutdated } from './outdated-log.ts'
 import type { ConfirmedRead, ReadId } from './proposal.ts'
 import type { Ballot } from './quorum.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -118,7 +118,7 @@ export class RaftState {
 
   /** Whether another server has taken the group over since the end of this log. */
   get isOutdated(): boolean {
-    return isOutdated({ term: this.term, lastIndex: this.log.lastIndex })
+    return isLogOutdated({ term: this.term, lastIndex: this.log.lastIndex })
   }
 
   /**

@@ -14,7 +14,7 @@ interface UnderWay {
   readonly messages: readonly RaftMessage[]
 }
 
-export class Writes {
+export class RaftWriteTracker {
   private readonly state: RaftState
   /** The hard state of the last write that was started. */
   private written: HardState

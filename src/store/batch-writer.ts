@@ -39,7 +39,7 @@ interface Waiting {
 const NOTHING: Change = { operations: [], accept: () => ({}) }
 
 /** Combines several changes into one, so that all of them are in one batch. */
-export function together(...changes: readonly Change[]): Change {
+export function combineStoreChanges(...changes: readonly Change[]): Change {
   return {
     operations: changes.flatMap((one) => one.operations),
     accept: () => Object.assign({}, ...changes.map((one) => one.accept())),

@@ -7,7 +7,7 @@
 
 export { DiskBudget, type DiskSpace, isDiskFull } from './disk-budget.ts'
 export type { Engine, HighWaterMark, Operation, Visitor } from './engine.ts'
-export { requireFree } from './level-engine.ts'
+export { requireDatabaseUnlocked } from './level-engine.ts'
 export { removeStores } from './level-folder.ts'
 export { LineRing } from './line-ring.ts'
 export type { ListedMetaStore, MetaStore } from './meta.ts'
@@ -15,13 +15,13 @@ export {
   type NodeStores,
   type OpenOptions,
   openLogs,
-  openOn,
   openStores,
+  openStoresOnEngine,
   withOutputs,
 } from './node-stores.ts'
 export type { OutputFile, OutputFiles } from './output-files.ts'
-export { type RebuildReport, rebuildForRejoin, rebuildOn } from './rebuild.ts'
-export { corrupt } from './record.ts'
+export { type RebuildReport, rebuildForRejoin, writeSalvagedRecords } from './rebuild.ts'
+export { corruptStoreError } from './record.ts'
 export type { RejoinReason } from './rejoin-marker.ts'
-export { savedItems } from './saved-items.ts'
+export { loadSavedItems } from './saved-items.ts'
 export { checkStores, type StoreReport } from './store-check.ts'

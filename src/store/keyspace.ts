@@ -18,7 +18,7 @@ export const SECTIONS = [
 ] as const
 export type Section = (typeof SECTIONS)[number]
 
-export const PREFIX: Readonly<Record<Section | 'format' | 'ledger', number>> = {
+export const SECTION_KEY_PREFIX: Readonly<Record<Section | 'format' | 'ledger', number>> = {
   format: 0x01,
   ledger: 0x02,
   hardState: 0x10,
@@ -37,19 +37,19 @@ const HALF = 2 ** 32
 const UTF8_STRICT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** The key for a section that holds a single record. */
-export function soleKey(section: Section | 'format' | 'ledger'): Uint8Array {
-  return Uint8Array.of(PREFIX[section])
+export function singletonKey(section: Section | 'format' | 'ledger'): Uint8Array {
+  return Uint8Array.of(SECTION_KEY_PREFIX[section])
 }
 
 export function namedKey(section: Section, name: string): Uint8Array {
   const key = Buffer.allocUnsafe(1 + Buffer.byteLength(name))
-  key[0] = PREFIX[section]
+  key[0] = SECTION_KEY_PREFIX[section]
   key.write(name, 1)
   return key
 }
 
 /** The name in a key. `undefined` when the bytes are not UTF-8, which this program never writes. */
-export function nameOf(key: Uint8Array): string | undefined {
+export function parseKeyName(key: Uint8Array): string | undefined {
   try {
     return UTF8_STRICT.decode(key.subarray(1))
   } catch {
@@ -65,12 +65,12 @@ export function entryKey(index: number): Uint8Array {
 
 /** Writes the key of an entry to the front of `bytes`. */
 export function writeEntryKey(bytes: Buffer, index: number): void {
-  bytes[0] = PREFIX.entries
+  bytes[0] = SECTION_KEY_PREFIX.entries
   writeNumber(bytes, 1, index)
 }
 
 /** The index in a key that `entryKey` made. `undefined` when the key has another shape. */
-export function indexOf(key: Uint8Array): LogIndex | undefined {
+export function parseEntryKey(key: Uint8Array): LogIndex | undefined {
   if (key.length !== ENTRY_KEY_BYTES) return undefined
   const index = readNumber(new DataView(key.buffer, key.byteOffset), 1)
   return index <= Number.MAX_SAFE_INTEGER ? logIndex(index) : undefined

@@ -13,7 +13,7 @@
  */
 import { z } from 'zod'
 import { encode } from '../base/index.ts'
-import { SECTIONS, type Section, soleKey } from './keyspace.ts'
+import { SECTIONS, type Section, singletonKey } from './keyspace.ts'
 import { decodePayload, type SealedRecord, seal, unseal } from './record.ts'
 
 export interface Fingerprint {
@@ -30,7 +30,7 @@ export interface Ledger {
   readonly sections: Fingerprints
 }
 
-export const EMPTY: Fingerprint = { count: 0, digest: 0 }
+export const EMPTY_FINGERPRINT: Fingerprint = { count: 0, digest: 0 }
 
 const number = z.int().nonnegative()
 const ledgerSchema = z.array(number).length(1 + 2 * SECTIONS.length)
@@ -40,13 +40,13 @@ const firstFormatSchema = z.strictObject({
 })
 
 export function emptyLedger(): Ledger {
-  return { batch: 0, sections: sectionsFrom(() => EMPTY) }
+  return { batch: 0, sections: sectionsFrom(() => EMPTY_FINGERPRINT) }
 }
 
 export function sealLedger({ batch, sections }: Ledger): SealedRecord {
   const numbers = [batch]
   for (const section of SECTIONS) numbers.push(sections[section].count, sections[section].digest)
-  return seal(soleKey('ledger'), encode(numbers))
+  return seal(singletonKey('ledger'), encode(numbers))
 }
 
 /** @throws CodedError `store.corrupt` */
@@ -55,7 +55,7 @@ export function unsealLedger(path: string, key: Uint8Array, value: Uint8Array, f
   const { payload } = unseal(path, what, key, value)
   if (format === 1) {
     const { batch, sections } = decodePayload(path, what, firstFormatSchema, payload)
-    return { batch, sections: sectionsFrom((section) => sections[section] ?? EMPTY) }
+    return { batch, sections: sectionsFrom((section) => sections[section] ?? EMPTY_FINGERPRINT) }
   }
   const [batch = 0, ...numbers] = decodePayload(path, what, ledgerSchema, payload)
   const at = (place: number) => numbers[place] ?? 0

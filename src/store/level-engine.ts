@@ -11,10 +11,10 @@ import { CodedError, LIMITS } from '../base/index.ts'
 import { isMacos } from '../os/index.ts'
 import type { DiskBudget } from './disk-budget.ts'
 import type { Engine, Operation, Visitor } from './engine.ts'
-import { openError, reasonOf } from './level-errors.ts'
-import { hasDatabase, readFolder } from './level-folder.ts'
+import { reasonOf, translateLevelOpenError } from './level-errors.ts'
+import { hasDatabase, readLevelFolder } from './level-folder.ts'
 import { type MarkFile, markPath, openMarkFile } from './mark-file.ts'
-import { corrupt, refuse } from './record.ts'
+import { corruptStoreError, throwOnDamage } from './record.ts'
 
 const OPTIONS = {
   keyEncoding: 'view',
@@ -36,12 +36,12 @@ const SCAN_BYTES = 1024 * 1024
  */
 export async function openLevelEngine(path: string, create: boolean, space: DiskBudget): Promise<Engine> {
   const exists = await hasDatabase(path)
-  if (exists) await requireFree(path)
+  if (exists) await requireDatabaseUnlocked(path)
   await space.ready()
   const mark = await openMarkFile(path)
-  if (exists) await readFolder(path, refuse)
+  if (exists) await readLevelFolder(path, throwOnDamage)
   else if (mark.found !== undefined && mark.found > 0)
-    throw corrupt(
+    throw corruptStoreError(
       path,
       `the database is missing, although ${markPath(path)} counts ${mark.found} batches in it`,
     )
@@ -140,7 +140,7 @@ class LevelEngine implements Engine {
     try {
       return await reading
     } catch (cause) {
-      throw corrupt(this.path, reasonOf(cause), cause)
+      throw corruptStoreError(this.path, reasonOf(cause), cause)
     }
   }
 }
@@ -162,7 +162,7 @@ async function openLevel(
   try {
     await database.open()
   } catch (cause) {
-    throw openError(path, cause)
+    throw translateLevelOpenError(path, cause)
   }
   return database
 }
@@ -172,11 +172,11 @@ async function openLevel(
  * takes its lock first of all. So this opens the database with `errorIfExists`, which must fail because the database
  * exists: the error shows whether the lock was free, and nothing is changed.
  */
-export async function requireFree(path: string): Promise<void> {
+export async function requireDatabaseUnlocked(path: string): Promise<void> {
   try {
     await new Level(path, { createIfMissing: false, errorIfExists: true }).open()
   } catch (thrown) {
-    const error = openError(path, thrown)
+    const error = translateLevelOpenError(path, thrown)
     if (error.code === 'store.in_use' || error.code === 'store.no_locks') throw error
   }
 }

@@ -1,6 +1,6 @@
 /** Translates the errors of LevelDB when it opens a folder into the errors of this program. */
 import { CodedError } from '../base/index.ts'
-import { corrupt } from './record.ts'
+import { corruptStoreError } from './record.ts'
 
 /**
  * `level` reports every failure to lock as `LEVEL_LOCKED`. These texts mean that another process holds the lock
@@ -8,7 +8,7 @@ import { corrupt } from './record.ts'
  */
 const HELD = /temporarily unavailable|Permission denied|already held by process|being used by another process/
 
-export function openError(path: string, thrown: unknown): CodedError {
+export function translateLevelOpenError(path: string, thrown: unknown): CodedError {
   const cause = thrown instanceof Error && thrown.cause !== undefined ? thrown.cause : thrown
   const reason = reasonOf(cause)
   if (hasCode(cause, 'LEVEL_LOCKED'))
@@ -18,7 +18,7 @@ export function openError(path: string, thrown: unknown): CodedError {
   // If a file is missing that CURRENT or the manifest names, the store is damaged, however LevelDB classifies the
   // error.
   const damaged = hasCode(cause, 'LEVEL_CORRUPTION') || /No such file/.test(reason)
-  if (damaged) return corrupt(path, reason, thrown)
+  if (damaged) return corruptStoreError(path, reason, thrown)
   return new CodedError('store.write_failed', { path, reason }, { cause: thrown })
 }
 

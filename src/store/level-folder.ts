@@ -9,7 +9,7 @@ import { CodedError } from '../base/index.ts'
 import { readLogFile } from './log-file.ts'
 import { type Manifest, readManifest } from './manifest-file.ts'
 import { markPath } from './mark-file.ts'
-import { corrupt, type OnDamage, refusePermission } from './record.ts'
+import { corruptStoreError, type OnDamage, throwIfPermissionDenied } from './record.ts'
 import { readTable } from './table-file.ts'
 
 const LOG_NAME = /^(\d{6,})\.log$/
@@ -19,7 +19,8 @@ export async function hasDatabase(path: string): Promise<boolean> {
   const names = await namesIn(path)
   if (names.includes('CURRENT')) return true
   // LevelDB would treat the folder as a new database and delete the tables in it.
-  if (names.some((name) => /\.(ldb|sst|log)$/.test(name))) throw corrupt(path, 'the file CURRENT is missing')
+  if (names.some((name) => /\.(ldb|sst|log)$/.test(name)))
+    throw corruptStoreError(path, 'the file CURRENT is missing')
   return false
 }
 
@@ -42,27 +43,31 @@ interface FolderVisitor {
  * @param onDamage receives each corruption, with file and position. Intact data after it is still visited. If the manifest is unreadable,
  * the live files are unknown and all files are read.
  */
-export async function readFolder(path: string, onDamage: OnDamage, visitor?: FolderVisitor): Promise<void> {
+export async function readLevelFolder(
+  path: string,
+  onDamage: OnDamage,
+  visitor?: FolderVisitor,
+): Promise<void> {
   const manifest = await readCurrentManifest(path, onDamage)
   const names = await namesIn(path)
   for (const [name, bytes] of tablesOf(manifest, names)) {
     const file = await read(path, name, onDamage)
     if (file === undefined) continue
     const { damage, blocks } = readTable(file)
-    for (const what of damage) onDamage(corrupt(path, `${name}: ${what}`))
+    for (const what of damage) onDamage(corruptStoreError(path, `${name}: ${what}`))
     if (bytes !== undefined && file.length !== bytes && damage.length === 0)
-      onDamage(corrupt(path, `${name}: ${file.length} of ${bytes} bytes`))
+      onDamage(corruptStoreError(path, `${name}: ${file.length} of ${bytes} bytes`))
     if (visitor !== undefined) for (const block of blocks) visitor.block(block)
   }
   const oldest = manifest?.logNumber ?? 0
   const logs = names.filter((name) => Number(LOG_NAME.exec(name)?.[1] ?? -1) >= oldest)
   if (oldest > 0 && !logs.includes(`${padded(oldest)}.log`))
-    onDamage(corrupt(path, `the file ${padded(oldest)}.log is missing`))
+    onDamage(corruptStoreError(path, `the file ${padded(oldest)}.log is missing`))
   for (const name of logs) for (const batch of await readLog(path, name, onDamage)) visitor?.batch(batch)
 }
 
 /** The size of all files in a folder in bytes; 0 when there is no folder. */
-export async function bytesIn(path: string): Promise<number> {
+export async function sumFileSizes(path: string): Promise<number> {
   let bytes = 0
   for (const name of await namesIn(path)) bytes += (await stat(join(path, name))).size
   return bytes
@@ -83,7 +88,7 @@ async function readCurrentManifest(path: string, onDamage: OnDamage): Promise<Ma
   if (current === undefined) return undefined
   const name = /^(MANIFEST-\d+)\n$/.exec(current.toString('latin1'))?.[1]
   if (name === undefined) {
-    onDamage(corrupt(path, 'CURRENT'))
+    onDamage(corruptStoreError(path, 'CURRENT'))
     return undefined
   }
   let isSound = true
@@ -92,7 +97,7 @@ async function readCurrentManifest(path: string, onDamage: OnDamage): Promise<Ma
     onDamage(damage)
   })
   const manifest = isSound ? readManifest(batches) : undefined
-  if (isSound && manifest === undefined) onDamage(corrupt(path, name))
+  if (isSound && manifest === undefined) onDamage(corruptStoreError(path, name))
   return manifest
 }
 
@@ -100,7 +105,7 @@ async function readLog(path: string, name: string, onDamage: OnDamage): Promise<
   const file = await read(path, name, onDamage)
   if (file === undefined) return []
   const { batches, damage } = readLogFile(file)
-  if (damage !== undefined) onDamage(corrupt(path, `${name}: ${damage}`))
+  if (damage !== undefined) onDamage(corruptStoreError(path, `${name}: ${damage}`))
   return batches
 }
 
@@ -108,8 +113,8 @@ async function read(path: string, name: string, onDamage: OnDamage): Promise<Buf
   try {
     return await readFile(join(path, name))
   } catch (cause) {
-    refusePermission(join(path, name), cause)
-    onDamage(corrupt(path, `the file ${name} cannot be read`, cause))
+    throwIfPermissionDenied(join(path, name), cause)
+    onDamage(corruptStoreError(path, `the file ${name} cannot be read`, cause))
     return undefined
   }
 }

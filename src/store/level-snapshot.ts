@@ -9,8 +9,8 @@
 import type { CodedError } from '../base/index.ts'
 import type { RecordSource, Visitor } from './engine.ts'
 import { LevelBytes } from './level-bytes.ts'
-import { readFolder } from './level-folder.ts'
-import { corrupt } from './record.ts'
+import { readLevelFolder } from './level-folder.ts'
+import { corruptStoreError } from './record.ts'
 import { readBlock } from './table-file.ts'
 
 /** A key in a table is followed by the sequence number (7 bytes) and the kind (1 byte) of the change. */
@@ -37,9 +37,9 @@ export class LevelSnapshot implements RecordSource {
   static async read(path: string, onDamage: (damage: CodedError) => void): Promise<LevelSnapshot> {
     const snapshot = new LevelSnapshot(path)
     const marker = (isSound: boolean, what: string) => {
-      if (!isSound) onDamage(corrupt(path, what))
+      if (!isSound) onDamage(corruptStoreError(path, what))
     }
-    await readFolder(path, onDamage, {
+    await readLevelFolder(path, onDamage, {
       block: (block) => marker(snapshot.addBlock(block), 'a block of a table, which cannot be read'),
       batch: (batch) => marker(snapshot.addBatch(batch), 'a batch of a log file, which cannot be read'),
     })

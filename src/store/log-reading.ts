@@ -7,10 +7,10 @@
 import { type CodedError, type LogIndex, logIndex } from '../base/index.ts'
 import type { Entry, HardState } from '../raft/index.ts'
 import type { RecordSource } from './engine.ts'
-import { indexOf, PREFIX } from './keyspace.ts'
+import { parseEntryKey, SECTION_KEY_PREFIX } from './keyspace.ts'
 import type { Fingerprint } from './ledger.ts'
 import { decodeRun, type StoredBase } from './log-records.ts'
-import { corrupt, guarded, type OnDamage, unseal } from './record.ts'
+import { catchStoreDamage, corruptStoreError, type OnDamage, unseal } from './record.ts'
 
 interface LogParts {
   readonly base: StoredBase
@@ -20,22 +20,24 @@ interface LogParts {
 }
 
 /** Checks that the log base, last index, commit index and applied index are consistent with each other. */
-export function checkParts(path: string, parts: LogParts, onDamage: OnDamage): void {
+export function checkLogConsistency(path: string, parts: LogParts, onDamage: OnDamage): void {
   const { base, hardState, lastIndex, appliedIndex } = parts
   const commits = hardState?.commitIndex ?? 0
   if (base.index > appliedIndex)
     onDamage(
-      corrupt(
+      corruptStoreError(
         path,
         `the log begins after entry ${base.index}, but the state machine is at entry ${appliedIndex}`,
       ),
     )
   if (commits > lastIndex)
-    onDamage(corrupt(path, `entry ${commits} was committed, but the log ends at entry ${lastIndex}`))
+    onDamage(
+      corruptStoreError(path, `entry ${commits} was committed, but the log ends at entry ${lastIndex}`),
+    )
 }
 
 /** Consecutive entries stored in one record, from `first` up to the start of the next run. */
-export interface Run {
+export interface EntryRun {
   readonly first: number
   /** The checksum of the previous run. */
   readonly previous: number
@@ -47,7 +49,7 @@ interface LogReading {
   /** The fingerprint in the ledger: the last index, and the checksum of the last run. */
   readonly expected: Fingerprint | undefined
   /** Called before the entries of a run. */
-  readonly visitRun: (run: Run) => void
+  readonly visitRun: (run: EntryRun) => void
   readonly visit: (entry: Entry) => void
   /** Called with the first index of each run that is still on the disk and holds no entry after the base. */
   readonly visitObsolete: (first: LogIndex) => void
@@ -67,9 +69,9 @@ export async function readEntries(source: RecordSource, reading: LogReading): Pr
   const walk = new LogWalk(path, reading)
   /** A run waits here until the next one is seen, because only then its end is known. */
   let waiting: RawRun | undefined
-  await source.scan(PREFIX.entries, (key, value) => {
-    const first = indexOf(key)
-    if (first === undefined) return onDamage(corrupt(path, 'the key of a raft entry'))
+  await source.scan(SECTION_KEY_PREFIX.entries, (key, value) => {
+    const first = parseEntryKey(key)
+    if (first === undefined) return onDamage(corruptStoreError(path, 'the key of a raft entry'))
     if (waiting !== undefined) walk.pass(waiting, first - 1)
     waiting = { first, key, value }
   })
@@ -103,7 +105,7 @@ class LogWalk {
     const previous = first <= this.last + 1 ? this.link : undefined
     this.link = undefined
     let isSound = false
-    guarded(onDamage, () => {
+    catchStoreDamage(onDamage, () => {
       this.show(run, spanOf(first, until), previous, end)
       isSound = true
     })
@@ -118,7 +120,7 @@ class LogWalk {
     if (last < count) onDamage(missing(path, last + 1, count))
     else if (last > count) onDamage(beyond(path, last))
     else if (link !== undefined && link !== digest)
-      onDamage(corrupt(path, `raft entry ${last} is not the one that was written last`))
+      onDamage(corruptStoreError(path, `raft entry ${last} is not the one that was written last`))
   }
 
   private show(run: RawRun, what: string, link: number | undefined, end = Number.POSITIVE_INFINITY): void {
@@ -133,7 +135,7 @@ class LogWalk {
       return visitObsolete(first)
     }
     if (link !== undefined && previous !== link)
-      throw corrupt(path, `raft entry ${first} does not follow entry ${first - 1}`)
+      throw corruptStoreError(path, `raft entry ${first} does not follow entry ${first - 1}`)
     this.link = record.check
     visitRun({ first, previous, check: record.check })
     for (const [place, entry] of entries.entries()) {
@@ -146,11 +148,11 @@ class LogWalk {
 }
 
 const beyond = (path: string, index: number): CodedError =>
-  corrupt(path, `raft entry ${index} is beyond the last one that was written`)
+  corruptStoreError(path, `raft entry ${index} is beyond the last one that was written`)
 
 const spanOf = (from: number, to: number): string =>
   from === to ? `raft entry ${from}` : `raft entries ${from} to ${to}`
 
 function missing(path: string, from: number, to: number): CodedError {
-  return corrupt(path, `${spanOf(from, to)} ${from === to ? 'is' : 'are'} missing`)
+  return corruptStoreError(path, `${spanOf(from, to)} ${from === to ? 'is' : 'are'} missing`)
 }

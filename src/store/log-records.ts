@@ -13,8 +13,14 @@ import { z } from 'zod'
 import { bytesSchema, encode, logIndex, type PeerId, present, term } from '../base/index.ts'
 import type { Entry, HardState, LogBase } from '../raft/index.ts'
 import { ENTRY_KEY_BYTES, readNumber, writeEntryKey, writeNumber } from './keyspace.ts'
-import { EMPTY } from './ledger.ts'
-import { type CheckedRecord, corrupt, decodePayload, RecordDraft, type SealedRecord } from './record.ts'
+import { EMPTY_FINGERPRINT } from './ledger.ts'
+import {
+  type CheckedRecord,
+  corruptStoreError,
+  decodePayload,
+  RecordDraft,
+  type SealedRecord,
+} from './record.ts'
 
 type EntryKind = Entry['kind']
 
@@ -27,7 +33,7 @@ export const NEVER_COMPACTED: StoredBase = {
   index: logIndex(0),
   term: term(0),
   configuration: new Uint8Array(),
-  check: EMPTY.digest,
+  check: EMPTY_FINGERPRINT.digest,
 }
 
 const count = z.int().nonnegative()
@@ -98,7 +104,7 @@ export function decodeRun(path: string, what: string, { version, payload }: Chec
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length)
   const entryAt = (at: number, dataAt: number, end: number): RunEntry => {
     const kind = dataAt <= end && end <= payload.length ? KINDS[view.getUint8(at + 8)] : undefined
-    if (kind === undefined) throw corrupt(path, what)
+    if (kind === undefined) throw corruptStoreError(path, what)
     return { term: term(readNumber(view, at)), kind, data: payload.subarray(dataAt, end) }
   }
   const entries: RunEntry[] = []
@@ -110,7 +116,7 @@ export function decodeRun(path: string, what: string, { version, payload }: Chec
     entries.push(entryAt(at, dataAt, end))
     at = end
   }
-  if (entries.length === 0) throw corrupt(path, what)
+  if (entries.length === 0) throw corruptStoreError(path, what)
   return { previous: view.getUint32(0), entries }
 }
 

@@ -18,7 +18,7 @@ import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { CodedError, LIMITS } from '../base/index.ts'
 import type { HighWaterMark } from './engine.ts'
-import { corrupt, refusePermission } from './record.ts'
+import { corruptStoreError, throwIfPermissionDenied } from './record.ts'
 
 const SLOTS = 3
 /** The largest unit that a disk writes, and so the largest part that a crash can tear. */
@@ -45,8 +45,8 @@ export async function readMarkFile(path: string): Promise<MarkContents | undefin
     file = await readFile(path)
   } catch (cause) {
     if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return undefined
-    refusePermission(path, cause)
-    throw corrupt(path, 'the high-water mark cannot be read', cause)
+    throwIfPermissionDenied(path, cause)
+    throw corruptStoreError(path, 'the high-water mark cannot be read', cause)
   }
   const damage: string[] = []
   let count: number | undefined
@@ -67,7 +67,7 @@ export async function readMarkFile(path: string): Promise<MarkContents | undefin
 export async function openMarkFile(path: string): Promise<MarkFile> {
   const contents = await readMarkFile(markPath(path))
   if (contents !== undefined && contents.count === undefined)
-    throw corrupt(markPath(path), 'no slot of the high-water mark can be read')
+    throw corruptStoreError(markPath(path), 'no slot of the high-water mark can be read')
   return new MarkFile(markPath(path), contents?.count)
 }
 

@@ -7,7 +7,7 @@ import type { StateStore } from '../authority/index.ts'
 import { assert, type CodedError } from '../base/index.ts'
 import type { HardState, LogBase, LogStore } from '../raft/index.ts'
 import type { JournalStore, OutputLogs } from '../task/index.ts'
-import { BatchWriter, together } from './batch-writer.ts'
+import { BatchWriter, combineStoreChanges } from './batch-writer.ts'
 import { DiskBudget } from './disk-budget.ts'
 import type { Engine } from './engine.ts'
 import { Journal } from './journal.ts'
@@ -17,11 +17,11 @@ import { type ListedMetaStore, MetaRecords } from './meta.ts'
 import { type OutputFiles, OutputFolder } from './output-files.ts'
 import { SegmentedLogs } from './output-logs.ts'
 import { RaftLog } from './raft-log.ts'
-import { corrupt } from './record.ts'
+import { corruptStoreError } from './record.ts'
 import { RecordSet } from './record-set.ts'
 import { RejoinMarker, type RejoinReason } from './rejoin-marker.ts'
 import { StateRecords } from './state-records.ts'
-import { judgeMark, migrate, readHead, writeHead } from './store-head.ts'
+import { checkHighWaterMark, migrate, readHead, writeHead } from './store-head.ts'
 
 /** All data that one node keeps. */
 export interface NodeStores {
@@ -101,7 +101,7 @@ interface Opened {
  */
 export async function openStores(path: string, options: OpenOptions): Promise<NodeStores> {
   const { space, outputs } = await openOutputs(path, options)
-  const { stores } = await openOn(await openLevelEngine(path, options.create, space), options)
+  const { stores } = await openStoresOnEngine(await openLevelEngine(path, options.create, space), options)
   return withOutputs(stores, outputs)
 }
 
@@ -138,11 +138,11 @@ export function withOutputs(stores: Opened['stores'], outputs: Ends<SegmentedLog
   return { ...stores, outputs, close }
 }
 
-export async function openOn(engine: Engine, options: OpenOptions): Promise<Opened> {
+export async function openStoresOnEngine(engine: Engine, options: OpenOptions): Promise<Opened> {
   try {
     const head = await readHead(engine)
     if (head === undefined) return await assemble(engine, await begin(engine, options))
-    judgeMark(engine.path, head, engine.mark.found)
+    checkHighWaterMark(engine.path, head, engine.mark.found)
     const opened = await assemble(engine, head.ledger)
     await engine.mark.start(head.ledger.batch)
     await migrate(opened.writer, head)
@@ -155,7 +155,7 @@ export async function openOn(engine: Engine, options: OpenOptions): Promise<Open
 
 /** @throws CodedError `store.corrupt` when there should have been a store. */
 async function begin(engine: Engine, { create }: OpenOptions): Promise<Ledger> {
-  if (!create || (engine.mark.found ?? 0) > 0) throw corrupt(engine.path, 'all records are missing')
+  if (!create || (engine.mark.found ?? 0) > 0) throw corruptStoreError(engine.path, 'all records are missing')
   return await writeHead(engine)
 }
 
@@ -188,11 +188,12 @@ async function assemble(engine: Engine, ledger: Ledger): Promise<Opened> {
       },
       begin: () => log.exclusively(() => marker.set('older')),
       done: (hardState, base) =>
-        log.exclusively(() => together(log.restart(hardState, base), marker.clear())),
+        log.exclusively(() => combineStoreChanges(log.restart(hardState, base), marker.clear())),
     },
     installSnapshot: async ({ hardState, base, records }) => {
       assert(!isBarred(), 'a store that has forgotten something takes no part before it has rejoined')
-      const replaced = () => together(log.restart(hardState, base), state.replace(base.index, records))
+      const replaced = () =>
+        combineStoreChanges(log.restart(hardState, base), state.replace(base.index, records))
       await log.exclusively(replaced)
     },
     stopWaiting: () => writer.stopWaiting(),

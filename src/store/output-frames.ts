@@ -19,13 +19,13 @@ const LENGTH_MASK = 0xff_ffff
 const CODES = { stdout: 1, stderr: 2 } as const
 const STREAMS: readonly (OutputPiece['stream'] | undefined)[] = [undefined, 'stdout', 'stderr']
 
-export interface Printed {
+export interface StreamChunk {
   readonly stream: OutputPiece['stream']
   readonly chunk: Uint8Array
 }
 
 /** Returns each frame header followed by its chunks, ready to write, without copying the output. */
-export function encodeFrames(printed: readonly Printed[]): readonly Uint8Array[] {
+export function encodeFrames(printed: readonly StreamChunk[]): readonly Uint8Array[] {
   const parts: Uint8Array[] = []
   let frame: { stream: OutputPiece['stream']; chunks: Uint8Array[]; bytes: number } | undefined
   const finish = (): void => {
@@ -48,7 +48,7 @@ export function encodeFrames(printed: readonly Printed[]): readonly Uint8Array[]
 /**
  * The frame that begins at `at`; `undefined` when there is no complete and sound one. Its chunk is a view of `bytes`.
  */
-export function decodeFrame(bytes: Buffer, at: number): Printed | undefined {
+export function decodeFrame(bytes: Buffer, at: number): StreamChunk | undefined {
   if (bytes.length < at + FRAME_HEADER_BYTES) return undefined
   const word = bytes.readUInt32BE(at + 4)
   const stream = STREAMS[word >>> STREAM_SHIFT]

@@ -15,7 +15,7 @@
 import { CodedError, LIMITS, present } from '../base/index.ts'
 import type { OutputLog, OutputPiece } from '../task/index.ts'
 import type { OutputFiles } from './output-files.ts'
-import { encodeFrames, type Printed } from './output-frames.ts'
+import { encodeFrames, type StreamChunk } from './output-frames.ts'
 import { type Segment, SegmentReader } from './segment-reader.ts'
 
 export interface OutputBounds {
@@ -42,7 +42,7 @@ interface SegmentedLogInit {
 }
 
 /** A chunk of output, or a gap of `missing` bytes that will never arrive. */
-type Next = Printed | { readonly missing: number }
+type Next = StreamChunk | { readonly missing: number }
 
 type Waiting = Next & { readonly settle: PromiseWithResolvers<boolean> }
 
@@ -204,8 +204,8 @@ export class SegmentedLog implements OutputLog {
     for (const { settle } of group) settle.resolve(isKept)
   }
 
-  private takeGroup(): (Waiting & Printed)[] {
-    const group: (Waiting & Printed)[] = []
+  private takeGroup(): (Waiting & StreamChunk)[] {
+    const group: (Waiting & StreamChunk)[] = []
     let bytes = 0
     for (const one of this.waiting) {
       if ('missing' in one || (group.length > 0 && bytes + one.chunk.length > LIMITS.outputWriteBytesMax))
@@ -219,7 +219,7 @@ export class SegmentedLog implements OutputLog {
   }
 
   /** @returns whether the disk accepted the output. A failure is reported once, until a write succeeds again. */
-  private async keep(group: readonly Printed[]): Promise<boolean> {
+  private async keep(group: readonly StreamChunk[]): Promise<boolean> {
     try {
       await this.write(group)
       this.isFailing = false
@@ -230,7 +230,7 @@ export class SegmentedLog implements OutputLog {
     return !this.isFailing
   }
 
-  private async write(group: readonly Printed[]): Promise<void> {
+  private async write(group: readonly StreamChunk[]): Promise<void> {
     const parts = encodeFrames(group)
     const fileBytes = parts.reduce((sum, part) => sum + part.length, 0)
     if (fileBytes === 0) return

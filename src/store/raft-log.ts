@@ -6,11 +6,11 @@
  */
 import { assert, KiB, type LogIndex, logIndex, present } from '../base/index.ts'
 import type { Entry, HardState, LogBase, LogStore, LogWrite, SavedLog } from '../raft/index.ts'
-import { type BatchWriter, type Change, together } from './batch-writer.ts'
+import { type BatchWriter, type Change, combineStoreChanges } from './batch-writer.ts'
 import type { Engine, Operation } from './engine.ts'
 import { entryKey } from './keyspace.ts'
-import { EMPTY, type Fingerprint, type Ledger } from './ledger.ts'
-import { checkParts, type Run, readEntries } from './log-reading.ts'
+import { EMPTY_FINGERPRINT, type Fingerprint, type Ledger } from './ledger.ts'
+import { checkLogConsistency, type EntryRun, readEntries } from './log-reading.ts'
 import {
   decodeBase,
   decodeHardState,
@@ -20,7 +20,7 @@ import {
   type StoredBase,
   sealRun,
 } from './log-records.ts'
-import { refuse } from './record.ts'
+import { throwOnDamage } from './record.ts'
 import { RecordSet } from './record-set.ts'
 
 interface RaftLogInit {
@@ -43,7 +43,7 @@ const RUN_BYTES_MAX = 64 * KiB
 interface Suffix {
   /** The number of existing runs before that index. */
   readonly kept: number
-  readonly runs: readonly Run[]
+  readonly runs: readonly EntryRun[]
   readonly operations: readonly Operation[]
 }
 
@@ -54,7 +54,7 @@ export class RaftLog implements LogStore {
   private hardState: HardState | undefined
   private base: StoredBase = NEVER_COMPACTED
   /** The runs that hold entries after the base. The first one may begin before it. */
-  private readonly runs: Run[] = []
+  private readonly runs: EntryRun[] = []
   private last = 0
   /** The lowest index under which a run may still be stored. */
   private lowest = 1
@@ -115,7 +115,7 @@ export class RaftLog implements LogStore {
   /** Replaces the whole log by `base`, the position of a snapshot. */
   restart(hardState: HardState, base: LogBase): Change {
     assert(base.index >= this.base.index, 'a snapshot does not go back behind a compaction')
-    const moved = this.moveBase({ ...base, check: EMPTY.digest })
+    const moved = this.moveBase({ ...base, check: EMPTY_FINGERPRINT.digest })
     // Runs that end before the base are removed in the background instead.
     const removed = this.runs
       .slice(Math.max(0, this.runsBefore(base.index + 2) - 1))
@@ -141,7 +141,7 @@ export class RaftLog implements LogStore {
       return { entries: this.fingerprint }
     }
     const appended = { operations: suffix.operations, accept }
-    return hardState === undefined ? appended : together(appended, this.changeHardState(hardState))
+    return hardState === undefined ? appended : combineStoreChanges(appended, this.changeHardState(hardState))
   }
 
   /** Runs one change at a time: an append, or a change that replaces the log. */
@@ -201,7 +201,7 @@ export class RaftLog implements LogStore {
     const kept = first === this.base.index + 1 ? 0 : this.runsBefore(first)
     const replaced = new Set(this.runs.slice(kept).map((run) => run.first))
     let previous = this.runs[kept - 1]?.check ?? this.base.check
-    const runs: Run[] = []
+    const runs: EntryRun[] = []
     const operations: Operation[] = []
     for (const written of inRuns(entries)) {
       const { key, value, check } = sealRun(written, previous)
@@ -232,13 +232,13 @@ export class RaftLog implements LogStore {
       visitObsolete: (first) => {
         this.lowest = Math.min(this.lowest, first)
       },
-      onDamage: refuse,
+      onDamage: throwOnDamage,
     })
     this.lowest = Math.min(this.lowest, this.runs[0]?.first ?? this.lowest)
     const hardState = (await this.hardStates.load()).get('')
     if (hardState !== undefined) this.hardState = decodeHardState(engine.path, hardState)
     const parts = { base: this.base, hardState: this.hardState, lastIndex: this.last }
-    checkParts(engine.path, { ...parts, appliedIndex: appliedIndex() }, refuse)
+    checkLogConsistency(engine.path, { ...parts, appliedIndex: appliedIndex() }, throwOnDamage)
   }
 
   private async readAgain(): Promise<Entry[]> {
@@ -249,7 +249,7 @@ export class RaftLog implements LogStore {
       visitRun: () => undefined,
       visit: (entry) => entries.push(entry),
       visitObsolete: () => undefined,
-      onDamage: refuse,
+      onDamage: throwOnDamage,
     })
     return entries
   }

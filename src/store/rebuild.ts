@@ -12,13 +12,13 @@ import { dirname } from 'node:path'
 import { CodedError } from '../base/index.ts'
 import type { JournalStore } from '../task/index.ts'
 import type { Engine } from './engine.ts'
-import { openLevelEngine, requireFree } from './level-engine.ts'
+import { openLevelEngine, requireDatabaseUnlocked } from './level-engine.ts'
 import { removeStores } from './level-folder.ts'
 import { LevelSnapshot } from './level-snapshot.ts'
 import { markPath, syncFolder } from './mark-file.ts'
-import { openOn, openOutputs } from './node-stores.ts'
+import { openOutputs, openStoresOnEngine } from './node-stores.ts'
 import type { NamedSection } from './section-reader.ts'
-import { checkStores, headOf, readNamed, type StoreReport } from './store-check.ts'
+import { checkStores, readIntactRecords, type StoreReport, tryReadStoreHead } from './store-check.ts'
 
 export interface RebuildReport {
   /** Where the old store lies now; `undefined` when there was none. */
@@ -51,7 +51,7 @@ export async function rebuildForRejoin(path: string): Promise<RebuildReport> {
     const kept = await salvage(path, lost)
     await removeStores(fresh)
     const { space } = await openOutputs(path, {})
-    await rebuildOn(await openLevelEngine(fresh, true, space), kept)
+    await writeSalvagedRecords(await openLevelEngine(fresh, true, space), kept)
     movedTo = await moveAway(path)
   }
   await moveIfThere(markPath(fresh), markPath(path))
@@ -61,13 +61,13 @@ export async function rebuildForRejoin(path: string): Promise<RebuildReport> {
 }
 
 async function salvage(path: string, lost: string[]): Promise<Kept> {
-  if (await exists(path)) await requireFree(path)
+  if (await exists(path)) await requireDatabaseUnlocked(path)
   else lost.push('the database is missing')
   const marker = (damage: CodedError) => lost.push(damage.message)
   const snapshot = await LevelSnapshot.read(path, marker)
-  const head = await headOf(snapshot, undefined, () => undefined)
+  const head = await tryReadStoreHead(snapshot, undefined, () => undefined)
   if (head === undefined) lost.push('the ledger cannot be read: nobody can say whether more is missing')
-  const kept = (section: NamedSection) => readNamed(snapshot, section, head, marker)
+  const kept = (section: NamedSection) => readIntactRecords(snapshot, section, head, marker)
   return {
     meta: await kept('meta'),
     submitterJournal: await kept('submitterJournal'),
@@ -76,11 +76,11 @@ async function salvage(path: string, lost: string[]): Promise<Kept> {
 }
 
 /** Fills an empty engine with the salvaged records. */
-export async function rebuildOn(
+export async function writeSalvagedRecords(
   engine: Engine,
   { meta, submitterJournal, workerJournal }: Kept,
 ): Promise<void> {
-  const { stores, writer, marker } = await openOn(engine, { create: true })
+  const { stores, writer, marker } = await openStoresOnEngine(engine, { create: true })
   try {
     await writer.write(marker.set('lost'))
     for (const [key, value] of meta) await stores.meta.put(key, value)

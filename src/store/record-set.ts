@@ -10,7 +10,7 @@ import type { Change } from './batch-writer.ts'
 import type { Engine, Operation } from './engine.ts'
 import { namedKey } from './keyspace.ts'
 import type { Fingerprint, Ledger } from './ledger.ts'
-import { refuse, seal } from './record.ts'
+import { seal, throwOnDamage } from './record.ts'
 import { mixBits, type NamedSection, readSection } from './section-reader.ts'
 
 /** `value: undefined` removes the record. */
@@ -40,7 +40,7 @@ export class RecordSet {
       set.mark(name, mixBits(check))
       set.opened?.set(name, payload)
     }
-    await readSection(engine, section, ledger.sections[section], visit, refuse)
+    await readSection(engine, section, ledger.sections[section], visit, throwOnDamage)
     return set
   }
 
@@ -57,7 +57,7 @@ export class RecordSet {
     if (opened !== undefined) return opened
     const records = new Map<string, Uint8Array>()
     const visit = (name: string, { payload }: { payload: Uint8Array }) => records.set(name, payload)
-    await readSection(this.engine, this.section, this.fingerprint, visit, refuse)
+    await readSection(this.engine, this.section, this.fingerprint, visit, throwOnDamage)
     return records
   }
 

@@ -65,13 +65,13 @@ export function seal(key: Uint8Array, payload: Uint8Array): SealedRecord {
  * @throws CodedError `store.corrupt` on a checksum mismatch, `store.version` when a newer program wrote the record.
  */
 export function unseal(path: string, what: string, key: Uint8Array, value: Uint8Array): CheckedRecord {
-  if (value.length < HEADER_BYTES) throw corrupt(path, what)
+  if (value.length < HEADER_BYTES) throw corruptStoreError(path, what)
   const view = new DataView(value.buffer, value.byteOffset)
   const version = view.getUint8(0)
   const check = view.getUint32(1)
   // The payload is a plain `Uint8Array`, because `slice` of a Buffer, which LevelDB returns, does not copy.
   const payload = new Uint8Array(value.buffer, value.byteOffset + HEADER_BYTES, value.length - HEADER_BYTES)
-  if (check !== crc32(payload, crc32(Uint8Array.of(version), crc32(key)))) throw corrupt(path, what)
+  if (check !== crc32(payload, crc32(Uint8Array.of(version), crc32(key)))) throw corruptStoreError(path, what)
   if (version !== 1 && version !== 2 && version !== 3)
     throw new CodedError('store.version', { path, got: version, max: RECORD_VERSION_MAX })
   return { check, version, payload }
@@ -87,19 +87,19 @@ export function decodePayload<Schema extends z.ZodType>(
   try {
     return decode(schema, payload, what)
   } catch (cause) {
-    throw corrupt(path, what, cause)
+    throw corruptStoreError(path, what, cause)
   }
 }
 
 /** Called for each corruption found. Opening a store throws the error; checking a store collects it and continues. */
 export type OnDamage = (damage: CodedError) => void
 
-export const refuse: OnDamage = (damage) => {
+export const throwOnDamage: OnDamage = (damage) => {
   throw damage
 }
 
 /** Runs `read` and passes its operating error to `onDamage`. @throws every other error */
-export function guarded(onDamage: OnDamage, read: () => void): void {
+export function catchStoreDamage(onDamage: OnDamage, read: () => void): void {
   try {
     read()
   } catch (thrown) {
@@ -112,13 +112,13 @@ export function guarded(onDamage: OnDamage, read: () => void): void {
  * A missing permission says nothing about the contents of a file, so it is not reported as damage. @throws CodedError
  * `store.unreadable`
  */
-export function refusePermission(path: string, cause: unknown): void {
+export function throwIfPermissionDenied(path: string, cause: unknown): void {
   const code = cause instanceof Error && 'code' in cause ? cause.code : undefined
   if (code === 'EACCES' || code === 'EPERM')
     throw new CodedError('store.unreadable', { path, reason: code }, { cause })
 }
 
 /** `what` names the damaged or missing part, e.g. `raft entry 17`. */
-export function corrupt(path: string, what: string, cause?: unknown): CodedError {
+export function corruptStoreError(path: string, what: string, cause?: unknown): CodedError {
   return new CodedError('store.corrupt', { path, what }, { cause })
 }

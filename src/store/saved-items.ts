@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { conform, decode, type Logger, toCodedError } from '../base/index.ts'
+import { decode, type Logger, toCodedError, validateDecoded } from '../base/index.ts'
 import type { MetaStore } from './meta.ts'
 
 /**
@@ -7,7 +7,7 @@ import type { MetaStore } from './meta.ts'
  * them. (The store detects disk damage earlier.)
  * @param what describes one item in the log message.
  */
-export function savedItems<Item extends z.ZodType>(
+export function loadSavedItems<Item extends z.ZodType>(
   meta: MetaStore,
   key: string,
   item: Item,
@@ -29,5 +29,5 @@ export function savedItems<Item extends z.ZodType>(
   }
   return read(() => decode(z.array(z.unknown()), saved, 'list'))
     .flat()
-    .flatMap((value) => read(() => conform(item, value, what)))
+    .flatMap((value) => read(() => validateDecoded(item, value, what)))
 }

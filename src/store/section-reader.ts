@@ -1,8 +1,8 @@
 /** Reads a section of named records and compares it with the ledger. */
 import type { RecordSource } from './engine.ts'
-import { nameOf, PREFIX, type Section } from './keyspace.ts'
+import { parseKeyName, SECTION_KEY_PREFIX, type Section } from './keyspace.ts'
 import type { Fingerprint } from './ledger.ts'
-import { type CheckedRecord, corrupt, guarded, type OnDamage, unseal } from './record.ts'
+import { type CheckedRecord, catchStoreDamage, corruptStoreError, type OnDamage, unseal } from './record.ts'
 
 /** What error messages call a record of each section. */
 const NOUNS: Readonly<Record<Exclude<Section, 'entries'>, string>> = {
@@ -35,11 +35,11 @@ export async function readSection(
     damaged += 1
     onDamage(damage)
   }
-  await source.scan(PREFIX[section], (key, value) => {
+  await source.scan(SECTION_KEY_PREFIX[section], (key, value) => {
     count += 1
-    guarded(marker, () => {
-      const name = nameOf(key)
-      if (name === undefined) throw corrupt(path, `the name of a ${noun} is not text`)
+    catchStoreDamage(marker, () => {
+      const name = parseKeyName(key)
+      if (name === undefined) throw corruptStoreError(path, `the name of a ${noun} is not text`)
       const record = unseal(path, name === '' ? noun : `${noun} ${name}`, key, value)
       visit(name, record)
       digest = (digest ^ mixBits(record.check)) >>> 0
@@ -47,9 +47,9 @@ export async function readSection(
   })
   if (expected === undefined) return
   if (count !== expected.count)
-    onDamage(corrupt(path, `${count} ${noun}s were found, but ${expected.count} were written`))
+    onDamage(corruptStoreError(path, `${count} ${noun}s were found, but ${expected.count} were written`))
   else if (damaged === 0 && digest !== expected.digest)
-    onDamage(corrupt(path, `one of the ${noun}s is not as it was written last`))
+    onDamage(corruptStoreError(path, `one of the ${noun}s is not as it was written last`))
 }
 
 /** The finaliser of MurmurHash3 (Appleby): each input bit changes each output bit with a probability of one half. */

@@ -4,16 +4,16 @@
  */
 import { CodedError, type LogIndex, type PeerId, type Term } from '../base/index.ts'
 import { type Configuration, decodeConfiguration, type HardState } from '../raft/index.ts'
-import { requireFree } from './level-engine.ts'
-import { bytesIn, hasDatabase } from './level-folder.ts'
+import { requireDatabaseUnlocked } from './level-engine.ts'
+import { hasDatabase, sumFileSizes } from './level-folder.ts'
 import { LevelSnapshot } from './level-snapshot.ts'
-import { checkParts, readEntries } from './log-reading.ts'
+import { checkLogConsistency, readEntries } from './log-reading.ts'
 import { decodeBase, decodeHardState, NEVER_COMPACTED } from './log-records.ts'
 import { markPath, readMarkFile } from './mark-file.ts'
-import { corrupt, guarded, type OnDamage } from './record.ts'
+import { catchStoreDamage, corruptStoreError, type OnDamage } from './record.ts'
 import { type NamedSection, readSection } from './section-reader.ts'
 import { decodeApplied } from './state-records.ts'
-import { judgeMark, readHead, type StoreHead } from './store-head.ts'
+import { checkHighWaterMark, readHead, type StoreHead } from './store-head.ts'
 
 /** Fields that cannot be read are absent. */
 export interface StoreReport {
@@ -58,15 +58,16 @@ export async function checkStores(path: string): Promise<StoreReport> {
     damage.push(found.code === 'store.corrupt' ? what(found) : found.message)
   const mark = await readMark(path, onDamage)
   if (!exists && mark === undefined) throw new CodedError('store.absent', { path })
-  if (!exists) onDamage(corrupt(path, 'the database is missing'))
-  else await requireFree(path)
+  if (!exists) onDamage(corruptStoreError(path, 'the database is missing'))
+  else await requireDatabaseUnlocked(path)
   const snapshot = await LevelSnapshot.read(path, onDamage)
-  const head = await headOf(snapshot, mark, onDamage)
+  const head = await tryReadStoreHead(snapshot, mark, onDamage)
   const { log, appliedIndex } = await readLog(snapshot, head, onDamage)
-  const count = async (section: NamedSection) => (await readNamed(snapshot, section, head, onDamage)).size
+  const count = async (section: NamedSection) =>
+    (await readIntactRecords(snapshot, section, head, onDamage)).size
   return {
     path,
-    bytes: await bytesIn(path),
+    bytes: await sumFileSizes(path),
     ...(head && { format: head.format, batches: head.ledger.batch }),
     ...(mark !== undefined && { acknowledgedBatches: mark }),
     log,
@@ -83,7 +84,7 @@ export async function checkStores(path: string): Promise<StoreReport> {
 }
 
 /** The sound records of a section. */
-export async function readNamed(
+export async function readIntactRecords(
   snapshot: LevelSnapshot,
   section: NamedSection,
   head: StoreHead | undefined,
@@ -96,15 +97,15 @@ export async function readNamed(
 }
 
 /** Returns `undefined` when the head cannot be read, which is reported as damage. */
-export async function headOf(
+export async function tryReadStoreHead(
   snapshot: LevelSnapshot,
   mark: number | undefined,
   onDamage: OnDamage,
 ): Promise<StoreHead | undefined> {
   try {
     const head = await readHead(snapshot)
-    if (head === undefined) throw corrupt(snapshot.path, 'all records are missing')
-    guarded(onDamage, () => judgeMark(snapshot.path, head, mark))
+    if (head === undefined) throw corruptStoreError(snapshot.path, 'all records are missing')
+    catchStoreDamage(onDamage, () => checkHighWaterMark(snapshot.path, head, mark))
     return head
   } catch (thrown) {
     if (!(thrown instanceof CodedError)) throw thrown
@@ -115,7 +116,7 @@ export async function headOf(
 
 async function readMark(path: string, onDamage: OnDamage): Promise<number | undefined> {
   const contents = await readMarkFile(markPath(path))
-  for (const copy of contents?.damage ?? []) onDamage(corrupt(path, `the high-water mark: ${copy}`))
+  for (const copy of contents?.damage ?? []) onDamage(corruptStoreError(path, `the high-water mark: ${copy}`))
   return contents?.count
 }
 
@@ -126,10 +127,10 @@ async function readLog(
 ): Promise<{ log: LogReport; appliedIndex: LogIndex }> {
   const { path } = snapshot
   const sole = async <Value>(section: NamedSection, decode: (path: string, payload: Uint8Array) => Value) => {
-    const payload = (await readNamed(snapshot, section, head, onDamage)).get('')
+    const payload = (await readIntactRecords(snapshot, section, head, onDamage)).get('')
     let value: Value | undefined
     if (payload !== undefined)
-      guarded(onDamage, () => {
+      catchStoreDamage(onDamage, () => {
         value = decode(path, payload)
       })
     return value
@@ -152,7 +153,7 @@ async function readLog(
     visitObsolete: () => undefined,
     onDamage,
   })
-  checkParts(path, { base, hardState, lastIndex, appliedIndex: appliedIndex ?? 0 }, onDamage)
+  checkLogConsistency(path, { base, hardState, lastIndex, appliedIndex: appliedIndex ?? 0 }, onDamage)
   return {
     log: {
       baseIndex: base.index,

@@ -9,9 +9,9 @@ import { z } from 'zod'
 import { CodedError, encode } from '../base/index.ts'
 import type { BatchWriter } from './batch-writer.ts'
 import type { Engine, Operation, RecordSource } from './engine.ts'
-import { PREFIX, soleKey } from './keyspace.ts'
+import { SECTION_KEY_PREFIX, singletonKey } from './keyspace.ts'
 import { emptyLedger, type Ledger, sealLedger, unsealLedger } from './ledger.ts'
-import { corrupt, decodePayload, seal, unseal } from './record.ts'
+import { corruptStoreError, decodePayload, seal, unseal } from './record.ts'
 
 /** Version of the layout as a whole: keys, sections, ledger, mark. */
 const FORMAT_VERSION = 2
@@ -27,15 +27,15 @@ export interface StoreHead {
 export async function readHead(source: RecordSource): Promise<StoreHead | undefined> {
   const { path } = source
   let format: number | undefined
-  await source.scan(PREFIX.format, (key, value) => {
+  await source.scan(SECTION_KEY_PREFIX.format, (key, value) => {
     format = decodePayload(path, FORMAT, formatSchema, unseal(path, FORMAT, key, value).payload).format
     if (format > FORMAT_VERSION)
       throw new CodedError('store.version', { path, got: format, max: FORMAT_VERSION })
   })
   const ledger = await readLedger(source, format ?? FORMAT_VERSION)
   if (format === undefined && ledger === undefined && (await isEmpty(source))) return undefined
-  if (format === undefined) throw corrupt(path, `${FORMAT} is missing`)
-  if (ledger === undefined) throw corrupt(path, 'the ledger is missing')
+  if (format === undefined) throw corruptStoreError(path, `${FORMAT} is missing`)
+  if (ledger === undefined) throw corruptStoreError(path, 'the ledger is missing')
   return { format, ledger }
 }
 
@@ -44,8 +44,12 @@ export async function readHead(source: RecordSource): Promise<StoreHead | undefi
  * @param mark as it was found, `undefined` when there is none.
  * @throws CodedError `store.lost_batches`, `store.corrupt`
  */
-export function judgeMark(path: string, { format, ledger }: StoreHead, mark: number | undefined): void {
-  if (mark === undefined && format >= 2) throw corrupt(path, 'the high-water mark is missing')
+export function checkHighWaterMark(
+  path: string,
+  { format, ledger }: StoreHead,
+  mark: number | undefined,
+): void {
+  if (mark === undefined && format >= 2) throw corruptStoreError(path, 'the high-water mark is missing')
   if (mark !== undefined && mark > ledger.batch)
     throw new CodedError('store.lost_batches', {
       path,
@@ -70,13 +74,13 @@ export async function migrate(writer: BatchWriter, { format }: StoreHead): Promi
 }
 
 function putFormat(): Operation {
-  const { key, value } = seal(soleKey('format'), encode({ format: FORMAT_VERSION }))
+  const { key, value } = seal(singletonKey('format'), encode({ format: FORMAT_VERSION }))
   return { type: 'put', key, value }
 }
 
 async function readLedger(source: RecordSource, format: number): Promise<Ledger | undefined> {
   let ledger: Ledger | undefined
-  await source.scan(PREFIX.ledger, (key, value) => {
+  await source.scan(SECTION_KEY_PREFIX.ledger, (key, value) => {
     ledger = unsealLedger(source.path, key, value, format)
   })
   return ledger
@@ -84,7 +88,7 @@ async function readLedger(source: RecordSource, format: number): Promise<Ledger 
 
 async function isEmpty(source: RecordSource): Promise<boolean> {
   let records = 0
-  for (const prefix of Object.values(PREFIX))
+  for (const prefix of Object.values(SECTION_KEY_PREFIX))
     await source.scan(prefix, () => {
       records += 1
     })

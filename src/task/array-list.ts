@@ -15,7 +15,7 @@ const hasLongList = ({ array }: TaskRecord): boolean =>
   array !== undefined && (array.lines !== undefined || array.indices.length > INLINE_RANGES_MAX)
 
 /** @param isFirst whether this is the first write of the task since the node started. */
-export function rowsOf(record: TaskRecord, isFirst: boolean): readonly JournalWrite[] {
+export function encodeTaskRows(record: TaskRecord, isFirst: boolean): readonly JournalWrite[] {
   const { taskId, array } = record
   if (array === undefined || !hasLongList(record)) return [{ key: taskId, value: encodeTaskRecord(record) }]
   const { indices, lines, ...rest } = array
@@ -23,14 +23,14 @@ export function rowsOf(record: TaskRecord, isFirst: boolean): readonly JournalWr
   return isFirst ? [row, { key: taskId + LIST_SUFFIX, value: encodeRecord({ indices, lines }) }] : [row]
 }
 
-export const removalOf = (record: TaskRecord): readonly JournalWrite[] =>
+export const buildTaskRowDeletions = (record: TaskRecord): readonly JournalWrite[] =>
   [record.taskId, ...(hasLongList(record) ? [record.taskId + LIST_SUFFIX] : [])].map((key) => ({
     key,
     value: undefined,
   }))
 
 /** See `readableRecords`. */
-export function tasksIn(
+export function decodeJournalTasks(
   journal: readonly JournalRecord[],
   unreadable: (key: string, error: CodedError) => void,
 ): TaskRecord[] {

@@ -36,5 +36,5 @@ export const attemptFields = (idempotencyKey: string, { leaseId, serial }: Attem
 })
 
 /** Copies the fields that identify the attempt, for a reply to `message`. */
-export const sameAttempt = (message: AttemptFields): AttemptFields =>
+export const copyAttemptFields = (message: AttemptFields): AttemptFields =>
   attemptFields(message.idempotency_key, attemptNameIn(message))

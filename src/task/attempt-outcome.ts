@@ -6,16 +6,16 @@
  */
 
 import type { Reason } from '../base/index.ts'
-import { sleepBehind } from './after-sleep.ts'
-import { countStop, isContainerProblem, mayBeginAgain, whyNotAgain } from './beginning-again.ts'
+import { describeSleepCause } from './after-sleep.ts'
+import { countStop, explainNoRestart, isContainerProblem, mayStartNewAttempt } from './beginning-again.ts'
 import type { FallbackWait } from './fallback-wait.ts'
 import { nextRetry } from './holds.ts'
-import { type EndCause, isAboutTheTask, type Outcome } from './messages.ts'
+import { type EndCause, isTaskEndingCause, type Outcome } from './messages.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
-import type { Result } from './offer-events.ts'
-import { LATE_MS } from './run-states.ts'
+import type { TaskResultMessage } from './offer-events.ts'
+import { LATE_REPORT_MS } from './run-states.ts'
 import type { TaskRecorder } from './task-recorder.ts'
-import { filesOf, isMember } from './work.ts'
+import { filesOf, isGroupRankWork } from './work.ts'
 
 interface OutcomeParts {
   readonly recorder: TaskRecorder
@@ -41,14 +41,16 @@ export class AttemptOutcome {
   }
 
   /** @returns whether the result counted. A result does not count when its attempt was given up before it arrived. */
-  take(result: Result): boolean {
+  take(result: TaskResultMessage): boolean {
     const { recorder, attempt } = this.parts
     const { outcome } = result
     // A rank of a group is also cancelled by its own worker when another rank is lost.
     const mayBeCancelled =
-      recorder.record.cancelRequested || isMember(recorder.record.work) || outcome.isCancelledHere === true
+      recorder.record.cancelRequested ||
+      isGroupRankWork(recorder.record.work) ||
+      outcome.isCancelledHere === true
     // A cancel because of a stale lease ends only the attempt, not the task.
-    const isFinal = isAboutTheTask(outcome.cause) && (outcome.cause !== 'cancelled' || mayBeCancelled)
+    const isFinal = isTaskEndingCause(outcome.cause) && (outcome.cause !== 'cancelled' || mayBeCancelled)
     if (!isFinal) attempt.change({ outcome })
     if (!isFinal && !attempt.mayExecute) return false
     const agoMs = this.ageOf(result)
@@ -65,7 +67,7 @@ export class AttemptOutcome {
   }
 
   /** How long ago a late-reported attempt ended. The message may itself have been delayed by a sleep, so the recorded start is used too. */
-  private ageOf({ ended_ago_ms: toldMs = 0, outcome: { ranMs } }: Result): number | undefined {
+  private ageOf({ ended_ago_ms: toldMs = 0, outcome: { ranMs } }: TaskResultMessage): number | undefined {
     const { recorder, attempt } = this.parts
     const start = attempt.current.started
       ? recorder.record.runs.findLast(({ state }) => state === 'start')
@@ -74,7 +76,7 @@ export class AttemptOutcome {
       toldMs,
       start && ranMs !== undefined ? recorder.now.wall - start.atUnixMs - ranMs : 0,
     )
-    return agoMs < LATE_MS ? undefined : agoMs
+    return agoMs < LATE_REPORT_MS ? undefined : agoMs
   }
 
   private complete(outcome: Outcome, agoMs: number | undefined): void {
@@ -84,7 +86,7 @@ export class AttemptOutcome {
     if (this.beginsRetry(outcome)) return
     const isOutdated =
       outcome.errorCode === 'files.changed' && recorder.record.folder?.followsChanges === true
-    if (isOutdated && !recorder.record.cancelRequested && mayBeginAgain(recorder.record))
+    if (isOutdated && !recorder.record.cancelRequested && mayStartNewAttempt(recorder.record))
       return this.placeAgain(outcome, 'its folder has changed before it arrived')
     if (this.triesAnotherEngine(outcome)) return
     recorder.update({ outcome })
@@ -100,7 +102,8 @@ export class AttemptOutcome {
   private triesAnotherEngine(outcome: Outcome): boolean {
     const { recorder, attempt } = this.parts
     const { on, cancelRequested, refusedBy } = recorder.record
-    if (on !== undefined || cancelRequested || !mayBeginAgain(recorder.record) || !outcome.quiet) return false
+    if (on !== undefined || cancelRequested || !mayStartNewAttempt(recorder.record) || !outcome.quiet)
+      return false
     if (!isContainerProblem(outcome)) return false
     const { peer, nodeId } = attempt.current
     recorder.update({ refusedBy: [...refusedBy, peer] })
@@ -144,7 +147,7 @@ export class AttemptOutcome {
     const { work, demand } = recorder.record
     const isUnbegun =
       (filesOf(work) ?? demand.resources?.image) !== undefined && !attempt.current.started && outcome.quiet
-    if (isUnbegun && mayBeginAgain(recorder.record))
+    if (isUnbegun && mayStartNewAttempt(recorder.record))
       return this.parts.place({ detail: this.hadToStop(outcome) })
     if (attempt.isAtHome) return this.endedAtHome(outcome)
     if (outcome.cause === 'submitter-lost' && outcome.quiet && this.wasRestarted)
@@ -176,7 +179,7 @@ export class AttemptOutcome {
   private endedAtHome(outcome: Outcome): void {
     const { recorder, fallback, place } = this.parts
     const { attached } = recorder.record
-    const mayGoOn = mayBeginAgain(recorder.record)
+    const mayGoOn = mayStartNewAttempt(recorder.record)
     const detail = this.hadToStop(outcome)
     // This holds for a cancelled task too: no end is reported while something may still execute.
     if (!outcome.quiet) return fallback.begin('local_execution_ended', detail)
@@ -192,13 +195,17 @@ export class AttemptOutcome {
     const { attempt, recorder } = this.parts
     const { cause, error = cause } = outcome
     const slept = this.sleepBehind(outcome)
-    const stopped = `${attempt.current.nodeId} had to stop: ${error}${whyNotAgain(recorder.record, outcome)}`
+    const stopped = `${attempt.current.nodeId} had to stop: ${error}${explainNoRestart(recorder.record, outcome)}`
     return slept === undefined ? stopped : `${slept}: ${stopped}`
   }
 
   private sleepBehind(outcome: Outcome): string | undefined {
     const { attempt, recorder } = this.parts
-    return sleepBehind(outcome, attempt.isAtHome ? 'this machine' : attempt.current.nodeId, recorder.now)
+    return describeSleepCause(
+      outcome,
+      attempt.isAtHome ? 'this machine' : attempt.current.nodeId,
+      recorder.now,
+    )
   }
 }
 

@@ -6,7 +6,7 @@
 import { type ErrorCode, LIMITS, type Reason } from '../base/index.ts'
 import type { EndCause, Outcome } from './messages.ts'
 import type { TaskRecord } from './task-record.ts'
-import { filesOf, isForNow, isMember } from './work.ts'
+import { filesOf, isGroupRankWork, isInteractiveOrNested } from './work.ts'
 
 /** End causes that come from the mesh, not from a user or the task itself. */
 const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
@@ -31,16 +31,16 @@ const CONTAINER_PROBLEMS: ReadonlySet<string | undefined> = new Set([
 export const isContainerProblem = (outcome: Outcome | undefined): outcome is Outcome =>
   outcome?.cause === 'spawn-failed' && CONTAINER_PROBLEMS.has(outcome.errorCode)
 
-export function mayBeginAgain(record: TaskRecord): boolean {
+export function mayStartNewAttempt(record: TaskRecord): boolean {
   const { work, attempts, declined = 0, stops, retries, inputRead = 0 } = record
-  if (isForNow(work) || isMember(work) || inputRead > 0) return false
+  if (isInteractiveOrNested(work) || isGroupRankWork(work) || inputRead > 0) return false
   const losses = attempts - declined - (retries?.failedOn.length ?? 0)
   return losses < LIMITS.taskAttemptsMax && stops.every((cause) => !isTooOften(stops, cause))
 }
 
 /** Whether a task that has not begun goes back to the queue when its machine stops or cannot be reached. */
-export const waitsForItsMachine = ({ mayBind, attached, on, work }: TaskRecord): boolean =>
-  mayBind === true && !attached && on !== undefined && !isForNow(work)
+export const waitsForRequestedNode = ({ mayBind, attached, on, work }: TaskRecord): boolean =>
+  mayBind === true && !attached && on !== undefined && !isInteractiveOrNested(work)
 
 /** Reasons that mean the machine was lost or restarted, as opposed to a user stopping the task. */
 const LOSSES: ReadonlySet<Reason | undefined> = new Set(['worker_lost', 'machine_slept', 'lease_expired'])
@@ -50,9 +50,9 @@ export const wasRestarted = ({ attempt }: TaskRecord): boolean =>
   attempt?.outcome?.cause === 'worker-restarted' || attempt?.outcome?.cause === 'node-stopping'
 
 /** Whether a task pinned to a machine restarts there after a loss. A command that has started is rerun only with retries or a checkpoint. */
-export function returnsToItsMachine(record: TaskRecord): boolean {
+export function restartsOnRequestedNode(record: TaskRecord): boolean {
   const { attempt, reason, retries, work } = record
-  if (!waitsForItsMachine(record) || !LOSSES.has(reason) || attempt?.isRevoked === true) return false
+  if (!waitsForRequestedNode(record) || !LOSSES.has(reason) || attempt?.isRevoked === true) return false
   return attempt?.isUnbegun === true || retries !== undefined || filesOf(work)?.checkpoint !== undefined
 }
 
@@ -67,7 +67,7 @@ export function countStop(
 }
 
 /** A suffix for the error text that says why the task is not restarted. Empty while it may still restart. */
-export function whyNotAgain({ stops, inputRead = 0 }: TaskRecord, { cause }: Outcome): string {
+export function explainNoRestart({ stops, inputRead = 0 }: TaskRecord, { cause }: Outcome): string {
   if (inputRead > 0) return '; it had read input, which cannot be repeated, and does not begin again'
   if (!isTooOften(stops, cause)) return ''
   return `; it has ended ${LIMITS.taskSameStopsMax} times for this reason and does not begin again`

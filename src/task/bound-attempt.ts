@@ -4,12 +4,12 @@
  * --force`, a deadline, a forced revocation or an expulsion.
  */
 import { LIMITS, type Reason, unixMs } from '../base/index.ts'
-import { momentText } from '../base/values/index.ts'
+import { formatLocalTime } from '../base/values/index.ts'
 import { BIND_CAUSES, type BindCause } from './binding.ts'
 import { mayRunText } from './earlier-attempts.ts'
 import type { FallbackWait } from './fallback-wait.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
-import type { Review } from './submitter-events.ts'
+import type { BindingReview } from './submitter-events.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
 export class BoundAttempt {
@@ -47,7 +47,7 @@ export class BoundAttempt {
     const { wall, sleptMs = 0 } = this.recorder.now
     const since = unixMs(Math.max(wall - sleptMs, this.recorder.record.createdUnixMs))
     this.attempt.change({ awaySinceUnixMs: since })
-    const detail = `${nodeId} has been out of reach since ${momentText(since)}; the task is bound to it and waits for it`
+    const detail = `${nodeId} has been out of reach since ${formatLocalTime(since)}; the task is bound to it and waits for it`
     this.tell('worker_away', detail)
   }
 
@@ -59,7 +59,7 @@ export class BoundAttempt {
     if (!this.fallback.isWaiting) this.tell(this.attempt.reason, `${nodeId} is back`)
   }
 
-  review({ worker, bindCause }: Review): void {
+  review({ worker, bindCause }: BindingReview): void {
     if (!this.attempt.mayExecute) return
     if (worker === 'expelled') return this.workerExpelled()
     if (worker === 'there' && !this.fallback.isWaiting && this.attempt.isWanted) {

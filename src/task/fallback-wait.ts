@@ -8,18 +8,18 @@
  * is over. A detached task runs locally without a lease only if it is bound (ADR 0013, ADR 0070).
  */
 import type { Reason } from '../base/index.ts'
-import { mayBeginAgain, returnsToItsMachine, wasRestarted } from './beginning-again.ts'
+import { mayStartNewAttempt, restartsOnRequestedNode, wasRestarted } from './beginning-again.ts'
 import { BIND_CAUSES, type Binding } from './binding.ts'
 import { mayRunText } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
-import { type Home, isPlacedAnew, type NewestAttempt } from './newest-attempt.ts'
-import type { Unleased } from './submitter-events.ts'
-import type { TaskRecorder, Why } from './task-recorder.ts'
+import { type NewestAttempt, needsNewPlacement, type SubmitterNodeInfo } from './newest-attempt.ts'
+import type { UnleasedAttemptTerms } from './submitter-events.ts'
+import type { TaskChangeReason, TaskRecorder } from './task-recorder.ts'
 
 export class FallbackWait {
   private readonly recorder: TaskRecorder
   private readonly attempt: NewestAttempt
-  private readonly home: Home
+  private readonly home: SubmitterNodeInfo
   private readonly placeAnew: () => void
   /** Whether the authority was out of reach at the last request for a lease. */
   private isAuthorityAway = false
@@ -27,7 +27,12 @@ export class FallbackWait {
   private hasAsked = false
 
   /** @param placeAnew runs placement again, for a task that this node may be unable to run itself. */
-  constructor(recorder: TaskRecorder, attempt: NewestAttempt, home: Home, placeAnew: () => void) {
+  constructor(
+    recorder: TaskRecorder,
+    attempt: NewestAttempt,
+    home: SubmitterNodeInfo,
+    placeAnew: () => void,
+  ) {
     this.recorder = recorder
     this.attempt = attempt
     this.home = home
@@ -74,7 +79,7 @@ export class FallbackWait {
     this.attempt.offer({})
   }
 
-  authorityAway(detail: string, unleased: Unleased | undefined): void {
+  authorityAway(detail: string, unleased: UnleasedAttemptTerms | undefined): void {
     this.isAuthorityAway = true
     const needsNoLease = this.recorder.record.attached || unleased !== undefined
     if (needsNoLease && this.attempt.isTerminated) return this.runWithoutLease(detail, unleased)
@@ -93,7 +98,7 @@ export class FallbackWait {
   }
 
   /** An admin order bars this node from getting a lease. The task fails as soon as no node executes it. */
-  barred(why: Why): void {
+  barred(why: TaskChangeReason): void {
     this.isAuthorityAway = false
     if (this.attempt.isTerminated)
       return this.recorder.finish('failed', { reason: why.reason, error: why.detail })
@@ -118,7 +123,7 @@ export class FallbackWait {
     if (this.isAuthorityAway) this.runWithoutLease('it does not answer')
   }
 
-  private runWithoutLease(detail: string, unleased?: Unleased): void {
+  private runWithoutLease(detail: string, unleased?: UnleasedAttemptTerms): void {
     this.attempt.markTerminated()
     if (this.endsHere()) return
     this.attempt.begin(this.home.peer, this.home.nodeId)
@@ -139,12 +144,13 @@ export class FallbackWait {
     }
     if (this.recorder.endsAtDeadline() || this.failsWithoutProof()) return true
     const mayMove = fallback === 'local' || (fallback === 'wait' && on === undefined)
-    const mayGoOn = (mayMove || returnsToItsMachine(record)) && mayBeginAgain(record)
+    const mayGoOn = (mayMove || restartsOnRequestedNode(record)) && mayStartNewAttempt(record)
     const { peer, nodeId, bound, outcome, isReportedLate } = this.attempt.current
     const isRestart = record.mayBind === true && wasRestarted(record)
     const isBack = isRestart && (outcome?.cause === 'worker-restarted' || isReportedLate === true)
     // The user of a bound task was told that the submitter may be switched off, so avoid moving the work to the submitter.
-    const isPlaced = isPlacedAnew(record, this.home) || (isBack && bound !== undefined && !record.attached)
+    const isPlaced =
+      needsNewPlacement(record, this.home) || (isBack && bound !== undefined && !record.attached)
     if (mayGoOn && fallback === 'local' && !isPlaced) return false
     if (!mayGoOn) this.recorder.finish('failed', { reason, error })
     else {

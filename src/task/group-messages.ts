@@ -3,22 +3,22 @@ import { z } from 'zod'
 import { LIMITS } from '../base/index.ts'
 
 /** The rendezvous address at which rank 0 waits for the other ranks. */
-export const meetingSchema = z.object({
+export const groupRendezvousSchema = z.object({
   address: z.union([z.ipv4(), z.ipv6()]),
   port: z.number().int().min(1).max(65_535),
 })
-export type Meeting = z.output<typeof meetingSchema>
+export type GroupRendezvous = z.output<typeof groupRendezvousSchema>
 
 /** The submitter sets `meeting` once all ranks have agreed to start. */
-export const seatRequestSchema = z.object({
+export const rankStatusRequestSchema = z.object({
   taskId: z.string().max(LIMITS.idBytesMax),
-  meeting: meetingSchema.optional(),
+  meeting: groupRendezvousSchema.optional(),
 })
 
-export const seatAnswerSchema = z.discriminatedUnion('state', [
+export const rankStatusAnswerSchema = z.discriminatedUnion('state', [
   /** `absent`: the rank's offer has not arrived, or the rank ended unsuccessfully. `preparing`: the rank has its lease and its GPUs. */
   z.object({ state: z.enum(['absent', 'preparing', 'running', 'completed']) }),
-  z.object({ state: z.literal('agreed'), meeting: meetingSchema }),
+  z.object({ state: z.literal('agreed'), meeting: groupRendezvousSchema }),
   z.object({ state: z.literal('unfit'), why: z.string().max(LIMITS.errorTextBytesMax) }),
 ])
-export type SeatAnswer = z.output<typeof seatAnswerSchema>
+export type RankStatusAnswer = z.output<typeof rankStatusAnswerSchema>

@@ -1,9 +1,9 @@
 /** Holds keep a task queued even if a node has capacity: unfinished dependencies, a retry backoff, or an array waiting for its members. */
 import { LIMITS, type Reason, type UnixMs, unixMs } from '../base/index.ts'
-import { durationText } from '../base/values/index.ts'
+import { formatDuration } from '../base/values/index.ts'
 import type { Outcome } from './messages.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
-import { isArrayAtWork, progressText } from './task-array.ts'
+import { isArrayRunning, progressText } from './task-array.ts'
 import type { TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
@@ -25,7 +25,7 @@ export function holdOf({
   const retry = retries.failedOn.length
   return {
     reason: 'retry_pause',
-    detail: `waits ${durationText(pauseMsBefore(retry))} for retry ${retry} of ${retries.max}`,
+    detail: `waits ${formatDuration(pauseMsBefore(retry))} for retry ${retry} of ${retries.max}`,
   }
 }
 
@@ -56,7 +56,7 @@ export function endsHold(
 ): boolean {
   const { state, retries, after = [] } = recorder.record
   if (event.type === 'hold-checked') {
-    if (state !== 'queued' || isArrayAtWork(recorder.record) || recorder.endsAtDeadline()) return false
+    if (state !== 'queued' || isArrayRunning(recorder.record) || recorder.endsAtDeadline()) return false
     if (retries?.atUnixMs === undefined || recorder.now.wall < retries.atUnixMs) return false
     recorder.update({ retries: { max: retries.max, failedOn: retries.failedOn } })
     return true

@@ -3,7 +3,7 @@
  * records of their journals are here too.
  */
 
-export { removalOf, rowsOf, tasksIn } from './array-list.ts'
+export { buildTaskRowDeletions, decodeJournalTasks, encodeTaskRows } from './array-list.ts'
 export {
   type AttemptFields,
   type AttemptName,
@@ -11,12 +11,17 @@ export {
   attemptKey,
   attemptLabel,
   attemptNameIn,
-  sameAttempt,
+  copyAttemptFields,
 } from './attempt-name.ts'
 export { BIND_CAUSES, type Binding, bindCauseOf } from './binding.ts'
 export { mayBeRunning, withUnfetchedFiles } from './earlier-attempts.ts'
 export { deadlineLeftMs, offerFromCancel, offerFromEnvelope } from './envelope.ts'
-export { type Meeting, type SeatAnswer, seatAnswerSchema, seatRequestSchema } from './group-messages.ts'
+export {
+  type GroupRendezvous,
+  type RankStatusAnswer,
+  rankStatusAnswerSchema,
+  rankStatusRequestSchema,
+} from './group-messages.ts'
 export { holdOf, isHeld } from './holds.ts'
 export type { JournalRecord, JournalStore, JournalWrite } from './journal-store.ts'
 export {
@@ -30,20 +35,20 @@ export {
   type Envelope,
   encodeTaskMessage,
   type FilesProgress,
-  isAboutTheTask,
+  type ImagePullProgress,
+  isTaskEndingCause,
   type Outcome,
-  type Pull,
   type TaskMessage,
 } from './messages.ts'
-export { isPlacedAnew } from './newest-attempt.ts'
+export { needsNewPlacement } from './newest-attempt.ts'
 export type { WorkerEffect, WorkerEvent } from './offer-events.ts'
 export { decodeOfferRecord, encodeOfferRecord, type OfferRecord } from './offer-record.ts'
 export { OfferedTask } from './offered-task.ts'
 export type { OutputLog, OutputLogs, OutputPiece } from './output-log.ts'
 export { readableRecords } from './record-codec.ts'
 export { cancelLatencyMs, type RunChange, ranMsOf } from './run-states.ts'
-export { hasSecrets, namesOnly, type SecretValues, secretsIn, secretsToMask } from './secrets.ts'
-export { hasPlace, heldBack, isReplaced, takesTurns } from './session-order.ts'
+export { hasSecrets, redactSecretSources, type SecretValues, secretsIn, secretsToMask } from './secrets.ts'
+export { findSessionPredecessors, isPastPlacement, isReplaced, runsInSessionOrder } from './session-order.ts'
 export type { StopCause } from './stop-causes.ts'
 export { SubmittedTask } from './submitted-task.ts'
 export type {
@@ -54,18 +59,18 @@ export type {
   SubmitterEvent,
 } from './submitter-events.ts'
 export {
-  countsOf,
-  indexAt,
-  isArrayAtWork,
-  labelAt,
-  makesMore,
+  arrayIndexAt,
+  arrayMemberLabelAt,
+  countArrayMembersByState,
+  hasMembersToCreate,
+  isArrayRunning,
+  listIncompleteIndices,
   memberId,
   newArray,
-  notCompleted,
   positionOf,
 } from './task-array.ts'
 export { addMemberDownload, sumDownloads } from './task-folder.ts'
-export { blockerOfMember, isInRound, machinesText, membersOf } from './task-group.ts'
+export { blockerOfMember, formatGroupMachines, isInRound, membersOf } from './task-group.ts'
 export {
   type Attempt,
   asksForResources,
@@ -75,8 +80,8 @@ export {
   encodeTaskRecord,
   type Fallback,
   isFinal,
+  isInInterruptGracePeriod,
   knownOutputEndOf,
-  maySave,
   newTaskRecord,
   outputEndOf,
   type TaskChange,
@@ -100,8 +105,8 @@ export {
   functionOf,
   type GroupMember,
   hasTerminal,
-  isForNow,
-  isMember,
+  isGroupRankWork,
+  isInteractiveOrNested,
   type Membership,
   membershipOf,
   timeoutMsOf,

@@ -8,11 +8,11 @@ import { z } from 'zod'
 import {
   bytesSchema,
   CodedError,
-  conform,
-  decodeSharing,
+  decodeZeroCopy,
   encode,
   type LeaseId,
   LIMITS,
+  validateDecoded,
 } from '../base/index.ts'
 import { leaseStartSchema } from './lease-start.ts'
 
@@ -162,7 +162,7 @@ const pullSchema = z.object({
   engine: z.string().max(LIMITS.idBytesMax),
   line: z.string().max(LIMITS.engineLineCharsMax),
 })
-export type Pull = z.output<typeof pullSchema>
+export type ImagePullProgress = z.output<typeof pullSchema>
 
 /** Progress of transferring the task's files or image to the worker. Sent periodically during the transfer. */
 const filesGoing = z.object({
@@ -201,7 +201,7 @@ export const endCauseSchema = z.enum([
 export type EndCause = z.output<typeof endCauseSchema>
 
 /** Whether the cause ends the task. The other causes end only the attempt. */
-export function isAboutTheTask(cause: EndCause): boolean {
+export function isTaskEndingCause(cause: EndCause): boolean {
   return cause === 'exited' || cause === 'spawn-failed' || cause === 'timeout' || cause === 'cancelled'
 }
 
@@ -323,9 +323,9 @@ export const encodeTaskMessage = (value: TaskMessage): Uint8Array => encode(valu
 
 /** @throws CodedError `wire.malformed`; `wire.unknown_type` for a type that a newer version may have introduced. */
 export function decodeTaskMessage(bytes: Uint8Array): TaskMessage {
-  const value = decodeSharing(bytes, 'task message')
-  const { type } = conform(anyType, value, 'task message')
+  const value = decodeZeroCopy(bytes, 'task message')
+  const { type } = validateDecoded(anyType, value, 'task message')
   if (!TASK_MESSAGE_TYPES.has(type))
     throw new CodedError('wire.unknown_type', { what: 'task message', got: type.slice(0, 64) })
-  return conform(message, value, 'task message')
+  return validateDecoded(message, value, 'task message')
 }

@@ -10,7 +10,10 @@ import type { TaskRecord } from './task-record.ts'
  * @param nodeId where the new attempt has started.
  * @returns `undefined` for a first attempt on the requested machine.
  */
-export function noticeOfBeginning({ history, starts }: TaskRecord, nodeId: NodeId): Uint8Array | undefined {
+export function buildAttemptStartNotice(
+  { history, starts }: TaskRecord,
+  nodeId: NodeId,
+): Uint8Array | undefined {
   const asked = history.find(({ reason }) => reason === 'requested_node')?.node
   const isElsewhere = asked !== undefined && asked !== nodeId
   if (starts === 0 && !isElsewhere) return undefined

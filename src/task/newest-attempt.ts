@@ -17,9 +17,9 @@ import type { Binding } from './binding.ts'
 import { archiveAttempt } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
 import type { TaskMessage } from './messages.ts'
-import { noticeOfBeginning } from './new-beginning.ts'
+import { buildAttemptStartNotice } from './new-beginning.ts'
 import { missingBefore, receiveOutput, recoverOutput } from './received-output.ts'
-import type { Unleased } from './submitter-events.ts'
+import type { UnleasedAttemptTerms } from './submitter-events.ts'
 import {
   cancelMessage,
   envelopeMessage,
@@ -30,16 +30,16 @@ import {
 import {
   type Attempt,
   asksForResources,
-  maySave,
+  isInInterruptGracePeriod,
   newAttempt,
   outputEndOf,
   type TaskRecord,
 } from './task-record.ts'
-import type { TaskRecorder, Why } from './task-recorder.ts'
-import { commandOf, isMember } from './work.ts'
+import type { TaskChangeReason, TaskRecorder } from './task-recorder.ts'
+import { commandOf, isGroupRankWork } from './work.ts'
 
 /** The node to which a task was submitted. */
-export interface Home {
+export interface SubmitterNodeInfo {
   readonly peer: PeerId
   readonly nodeId: NodeId
   /** How long after this node's last answer the worker may still execute, by this node's clock: `T·(1+ρ)`. */
@@ -51,12 +51,15 @@ export interface Home {
 }
 
 /** Whether a lost or refused task goes through placement again instead of falling back to its submitter. */
-export const isPlacedAnew = (record: TaskRecord, { runsNothing }: Pick<Home, 'runsNothing'>): boolean =>
-  runsNothing || record.typedOn !== undefined || asksForResources(record) || isMember(record.work)
+export const needsNewPlacement = (
+  record: TaskRecord,
+  { runsNothing }: Pick<SubmitterNodeInfo, 'runsNothing'>,
+): boolean =>
+  runsNothing || record.typedOn !== undefined || asksForResources(record) || isGroupRankWork(record.work)
 
 export class NewestAttempt {
   private readonly recorder: TaskRecorder
-  private readonly home: Home
+  private readonly home: SubmitterNodeInfo
   /**
    * When the lease that this node granted the worker expires. Counted from the last answered renewal, the offer, or this node's start.
    * Not journalled, because boot clock readings are meaningless after a restart.
@@ -72,7 +75,7 @@ export class NewestAttempt {
   /** After an interrupt, renewals are answered until this time. Not kept across a restart of this node. */
   private savingEndsAt: BootMs | undefined
 
-  constructor(recorder: TaskRecorder, home: Home) {
+  constructor(recorder: TaskRecorder, home: SubmitterNodeInfo) {
     this.recorder = recorder
     this.home = home
   }
@@ -141,11 +144,11 @@ export class NewestAttempt {
     this.change({ leaseId, ttlMs, leaseStart, ...(binding && { canBind: true, bound: binding.cause }) })
   }
 
-  unleased({ ttlMs, start: leaseStart, cause }: Unleased): void {
+  unleased({ ttlMs, start: leaseStart, cause }: UnleasedAttemptTerms): void {
     this.change({ serial: this.recorder.record.attempts + 1, ttlMs, leaseStart, canBind: true, bound: cause })
   }
 
-  offer(why: Why): void {
+  offer(why: TaskChangeReason): void {
     const number = this.recorder.record.attempts + 1
     this.change({ number, mayExecute: true })
     this.knowsBinding = this.current.bound !== undefined
@@ -163,9 +166,9 @@ export class NewestAttempt {
   /** @param agoMs how long ago the command started, if the worker reports it late. */
   started(agoMs?: number): void {
     if (this.current.started) return
-    const track = noticeOfBeginning(this.recorder.record, this.current.nodeId)
+    const notice = buildAttemptStartNotice(this.recorder.record, this.current.nodeId)
     this.set({ ...this.current, started: true })
-    if (track !== undefined) this.track(track)
+    if (notice !== undefined) this.printNotice(notice)
     this.recorder.update({ starts: this.recorder.record.starts + 1 })
     this.recorder.addRunState('start', agoMs)
     this.isStartUnsaved = true
@@ -218,7 +221,7 @@ export class NewestAttempt {
   /** Keeps renewing during the grace period after an interrupt. Otherwise a short lease would kill the command while it saves its work. */
   renewWhileSaving(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
     const isInTime = this.savingEndsAt !== undefined && this.recorder.now.boot < this.savingEndsAt
-    if (!isInTime || !maySave(this.recorder.record) || !this.mayExecute) return
+    if (!isInTime || !isInInterruptGracePeriod(this.recorder.record) || !this.mayExecute) return
     this.renew(message)
     this.awaitSpan()
   }
@@ -294,7 +297,7 @@ export class NewestAttempt {
   }
 
   /** Writes a notice before the attempt's first output. That shifts `outputBase`, so the journal must be written. */
-  private track(chunk: Uint8Array): void {
+  private printNotice(chunk: Uint8Array): void {
     this.set({ ...this.current, outputBase: this.current.outputBase + chunk.length })
     this.recorder.mustWrite()
     this.recorder.do({ type: 'output', stream: 'stderr', chunk, acknowledgement: undefined })

@@ -24,7 +24,7 @@ export type WorkerEvent =
   /** This node was restarted. `quiet`: all processes of the attempt are proven to have terminated. */
   | ({ readonly type: 'recovered' } & Pick<Outcome, 'quiet' | 'outputBytes' | 'files'>)
 
-export type Result = Extract<TaskMessage, { type: 'remote_task_result' }>
+export type TaskResultMessage = Extract<TaskMessage, { type: 'remote_task_result' }>
 
 export type WorkerEffect =
   | { readonly type: 'journal' }
@@ -40,7 +40,7 @@ export type WorkerEffect =
   | { readonly type: 'keep-lease' }
   | { readonly type: 'send'; readonly message: TaskMessage }
   /** Send the result after any buffered output. */
-  | { readonly type: 'report'; readonly message: Result }
+  | { readonly type: 'report'; readonly message: TaskResultMessage }
   | { readonly type: 'run'; readonly change: RunChange; readonly cancelLatencyMs: number | undefined }
   /** Drop everything about the attempt except its key. */
   | { readonly type: 'forget' }

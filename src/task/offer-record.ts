@@ -6,7 +6,7 @@ import { decodeRecord, encodeRecord } from './record-codec.ts'
 import { runChangeSchema } from './run-states.ts'
 import { hasSecrets, withoutSecretValues } from './secrets.ts'
 import { sharedFactsSchema } from './shared-facts.ts'
-import { STOPS, type StopCause } from './stop-causes.ts'
+import { STOP_CAUSE_OUTCOMES, type StopCause } from './stop-causes.ts'
 import { workSchema } from './work.ts'
 
 const OFFER_STATES = ['new', 'starting', 'running', 'ending', 'ended', 'finished'] as const
@@ -40,7 +40,7 @@ const recordSchema = z.object({
   priority: z.number().optional(),
   shared: sharedFactsSchema.optional(),
   state: z.enum(OFFER_STATES),
-  stopCause: z.enum(Object.keys(STOPS) as [StopCause, ...StopCause[]]).optional(),
+  stopCause: z.enum(Object.keys(STOP_CAUSE_OUTCOMES) as [StopCause, ...StopCause[]]).optional(),
   outcome: outcomeSchema.optional(),
   starts: z.number(),
   /** The process id of the command's first process at the worker. */

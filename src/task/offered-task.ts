@@ -35,11 +35,11 @@
  */
 import { LIMITS, type PeerId, type UnixMs, unreachable } from '../base/index.ts'
 import { type AttemptFields, attemptFields } from './attempt-name.ts'
-import { isAboutTheTask, type Outcome, type TaskMessage } from './messages.ts'
-import type { Result, WorkerEffect, WorkerEvent } from './offer-events.ts'
+import { isTaskEndingCause, type Outcome, type TaskMessage } from './messages.ts'
+import type { TaskResultMessage, WorkerEffect, WorkerEvent } from './offer-events.ts'
 import type { OfferRecord } from './offer-record.ts'
-import { cancelLatencyMs, LATE_MS, type RunChange, type RunState, ranMsOf } from './run-states.ts'
-import { STOPS, type StopCause } from './stop-causes.ts'
+import { cancelLatencyMs, LATE_REPORT_MS, type RunChange, type RunState, ranMsOf } from './run-states.ts'
+import { STOP_CAUSE_OUTCOMES, type StopCause } from './stop-causes.ts'
 
 export class OfferedTask {
   private current: OfferRecord
@@ -181,7 +181,7 @@ export class OfferedTask {
     switch (this.current.state) {
       case 'new':
         if (isCancel) this.enter('cancel_requested')
-        return this.conclude({ ...STOPS[cause], quiet: true, outputBytes: 0 })
+        return this.conclude({ ...STOP_CAUSE_OUTCOMES[cause], quiet: true, outputBytes: 0 })
       case 'starting':
       case 'running':
         if (isCancel) this.enter('cancel_requested')
@@ -208,7 +208,9 @@ export class OfferedTask {
     if (state !== 'starting' && state !== 'running' && state !== 'ending') return
     // A command that ended by itself just before the stop keeps its own result.
     const isOwn = outcome.cause === 'exited' || outcome.cause === 'spawn-failed'
-    this.conclude(stopCause === undefined || isOwn ? outcome : { ...outcome, ...STOPS[stopCause] })
+    this.conclude(
+      stopCause === undefined || isOwn ? outcome : { ...outcome, ...STOP_CAUSE_OUTCOMES[stopCause] },
+    )
   }
 
   private onRecovered({ quiet, outputBytes, files }: Extract<WorkerEvent, { type: 'recovered' }>): void {
@@ -246,7 +248,7 @@ export class OfferedTask {
     if (state !== 'ended' || leaseId === undefined || outcome?.quiet !== true) return false
     // A task that its submitter has cancelled does not run again, so its lease is not needed.
     const isKnown = outcome.cause === 'cancelled' && outcome.isCancelledHere !== true
-    return isAboutTheTask(outcome.cause) && !isKnown && !this.isReleased
+    return isTaskEndingCause(outcome.cause) && !isKnown && !this.isReleased
   }
 
   private releaseKept(): void {
@@ -280,7 +282,7 @@ export class OfferedTask {
     const { outcome } = this.current
     if (outcome === undefined) return
     const success = outcome.cause === 'exited' && outcome.exitCode === 0
-    const message: Result = {
+    const message: TaskResultMessage = {
       type: 'remote_task_result',
       ...this.attempt(),
       task_id: this.current.taskId,
@@ -302,13 +304,13 @@ export class OfferedTask {
     this.send({ type: 'remote_task_started', ...this.attempt(), ...facts, ...more })
   }
 
-  /** Builds a message field with the age of `change`; empty if the change is more recent than `LATE_MS`. */
+  /** Builds a message field with the age of `change`; empty if the change is more recent than `LATE_REPORT_MS`. */
   private age<Field extends string>(
     field: Field,
     change: RunChange | undefined,
   ): { [Key in Field]?: number } {
     const agoMs = Math.round(this.now - (change?.atUnixMs ?? this.now))
-    return agoMs < LATE_MS ? {} : ({ [field]: agoMs } as { [Key in Field]: number })
+    return agoMs < LATE_REPORT_MS ? {} : ({ [field]: agoMs } as { [Key in Field]: number })
   }
 
   private attempt(): AttemptFields {

@@ -6,7 +6,7 @@
  * Records in older journals are CBOR. Their first byte is never `{`, so both formats can be read.
  */
 import type { z } from 'zod'
-import { CodedError, conform, decode } from '../base/index.ts'
+import { CodedError, decode, validateDecoded } from '../base/index.ts'
 import type { JournalRecord } from './journal-store.ts'
 
 const BRACE = 0x7b
@@ -29,7 +29,7 @@ export function decodeRecord<Schema extends z.ZodType>(
   } catch (cause) {
     throw new CodedError('wire.malformed', { what, reason: 'not JSON' }, { cause })
   }
-  return conform(schema, value, what)
+  return validateDecoded(schema, value, what)
 }
 
 /**

@@ -9,7 +9,7 @@ const RUN_STATES = ['start', 'cancel_requested', 'cancelled', 'complete', 'error
 export type RunState = (typeof RUN_STATES)[number]
 
 /** A start or end reported more than this late is recorded with the time at which it happened, not the time of the report. */
-export const LATE_MS = 1000
+export const LATE_REPORT_MS = 1000
 
 export const runChangeSchema = z.object({
   state: z.enum(RUN_STATES),

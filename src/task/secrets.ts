@@ -17,15 +17,15 @@ export const hasSecrets = (work: Work | undefined): boolean =>
 const FROM_FILE = 'file'
 
 /** Redacts the sources of secrets. A source may be a path on the user's machine; other machines learn only that it was a file. */
-export const namesOnly = (secrets: Readonly<Record<string, string>>): Record<string, string> =>
+export const redactSecretSources = (secrets: Readonly<Record<string, string>>): Record<string, string> =>
   Object.fromEntries(Object.entries(secrets).map(([name, from]) => [name, isFile(from) ? FROM_FILE : '']))
 
 const isFile = (source: string | undefined): boolean =>
   source === FROM_FILE || source?.startsWith('/') === true
 
-export function withoutSources(work: Work): Work {
+export function withoutSecretSources(work: Work): Work {
   if (!('command' in work) || work.command.secrets === undefined) return work
-  return { command: { ...work.command, secrets: namesOnly(work.command.secrets) } }
+  return { command: { ...work.command, secrets: redactSecretSources(work.command.secrets) } }
 }
 
 /** @throws CodedError `wire.malformed` when a value is missing, because the command must not start without it. */

@@ -4,16 +4,16 @@ import { isHeld } from './holds.ts'
 import type { TaskRecord } from './task-record.ts'
 
 /** Whether the task runs only when the earlier ones of its session have ended. */
-export const takesTurns = ({ demand }: Pick<TaskRecord, 'demand'>): boolean =>
+export const runsInSessionOrder = ({ demand }: Pick<TaskRecord, 'demand'>): boolean =>
   demand.queue === 'interrupt' || demand.queue === 'collect'
 
-export const hasPlace = ({ state }: TaskRecord): boolean => state !== 'queued' && state !== 'placing'
+export const isPastPlacement = ({ state }: TaskRecord): boolean => state !== 'queued' && state !== 'placing'
 
 /** Whether `newer` replaces `older`. Of two identical waiting commands the newer is kept, because its files may be newer. */
 export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
   if (older.demand.session !== newer.demand.session) return false
   if (newer.demand.queue === 'interrupt') return true
-  const isWaiting = !hasPlace(older) && older.starts === 0 && !isHeld(older)
+  const isWaiting = !isPastPlacement(older) && older.starts === 0 && !isHeld(older)
   return newer.demand.queue === 'collect' && isWaiting && wishOf(older) === wishOf(newer)
 }
 
@@ -29,13 +29,13 @@ function wishOf({ work, on, folder, group, demand }: TaskRecord): string {
  * Maps each task that waits within its session to its predecessor.
  * @param unfinished in order of creation. A restart can change that order, so a task that is already placed always comes first.
  */
-export function heldBack(unfinished: readonly TaskRecord[]): ReadonlyMap<TaskId, TaskId> {
-  const hasTurn = (record: TaskRecord): boolean => takesTurns(record) && hasPlace(record)
+export function findSessionPredecessors(unfinished: readonly TaskRecord[]): ReadonlyMap<TaskId, TaskId> {
+  const hasTurn = (record: TaskRecord): boolean => runsInSessionOrder(record) && isPastPlacement(record)
   const last = new Map(unfinished.filter(hasTurn).map(({ demand, taskId }) => [demand.session, taskId]))
   const held = new Map<TaskId, TaskId>()
   for (const record of unfinished.filter((one) => !hasTurn(one))) {
     const before = last.get(record.demand.session)
-    if (before !== undefined && takesTurns(record) && !isHeld(record)) held.set(record.taskId, before)
+    if (before !== undefined && runsInSessionOrder(record) && !isHeld(record)) held.set(record.taskId, before)
     last.set(record.demand.session, record.taskId)
   }
   return held

@@ -1,7 +1,7 @@
 import type { Outcome } from './messages.ts'
 
 /** The reasons why a worker stops an execution, each with the end cause and error text of its result. */
-export const STOPS = {
+export const STOP_CAUSE_OUTCOMES = {
   cancelled: { cause: 'cancelled', error: 'cancelled' },
   'cancelled-here': { cause: 'cancelled', error: 'cancelled at its worker', isCancelledHere: true },
   'lease-lost': {
@@ -37,4 +37,4 @@ export const STOPS = {
   },
 } as const satisfies Readonly<Record<string, Pick<Outcome, 'cause' | 'error' | 'isCancelledHere'>>>
 
-export type StopCause = keyof typeof STOPS
+export type StopCause = keyof typeof STOP_CAUSE_OUTCOMES

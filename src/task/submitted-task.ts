@@ -25,23 +25,23 @@ import {
   type TaskId,
   unreachable,
 } from '../base/index.ts'
-import { lossSeen } from './after-sleep.ts'
+import { attributeLossToSleep } from './after-sleep.ts'
 import { type AttemptName, attemptNameIn, isSameAttempt } from './attempt-name.ts'
 import { AttemptOutcome } from './attempt-outcome.ts'
-import { isContainerProblem, mayBeginAgain, waitsForItsMachine } from './beginning-again.ts'
+import { isContainerProblem, mayStartNewAttempt, waitsForRequestedNode } from './beginning-again.ts'
 import { BoundAttempt } from './bound-attempt.ts'
 import { archiveAttempt, recordEarlierFiles, takeLateMessage } from './earlier-attempts.ts'
 import { FallbackWait } from './fallback-wait.ts'
 import { endsHold } from './holds.ts'
 import type { TaskMessage } from './messages.ts'
-import { type Home, isPlacedAnew, NewestAttempt } from './newest-attempt.ts'
+import { NewestAttempt, needsNewPlacement, type SubmitterNodeInfo } from './newest-attempt.ts'
 import type { Shortage, SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
-import { isArrayAtWork, onArrayEvent } from './task-array.ts'
+import { isArrayRunning, onArrayEvent } from './task-array.ts'
 import { recordFolder } from './task-folder.ts'
 import { beginRound, isInRound, onRoundEvent } from './task-group.ts'
 import type { TaskRecord } from './task-record.ts'
 import { TaskRecorder } from './task-recorder.ts'
-import { isMember, membershipOf } from './work.ts'
+import { isGroupRankWork, membershipOf } from './work.ts'
 
 /** After this many refusals by workers, the task falls back to its submitter. */
 const PLACEMENTS_MAX = 3
@@ -57,7 +57,7 @@ type EventOf<Type extends SubmitterEvent['type']> = Extract<SubmitterEvent, { ty
 type PlacedEvent = EventOf<'placed'>
 type TaskFilesMessage = Extract<TaskMessage, { type: 'remote_task_files' }>
 
-const hasMembers = (record: TaskRecord): boolean => isArrayAtWork(record) || isInRound(record)
+const hasMembers = (record: TaskRecord): boolean => isArrayRunning(record) || isInRound(record)
 
 export class SubmittedTask {
   private readonly recorder: TaskRecorder
@@ -65,11 +65,11 @@ export class SubmittedTask {
   private readonly fallback: FallbackWait
   private readonly outcome: AttemptOutcome
   private readonly bound: BoundAttempt
-  private readonly home: Home
+  private readonly home: SubmitterNodeInfo
   /** How many times the requested worker failed to respond before an offer. */
   private unanswered = 0
 
-  constructor(home: Home, record: TaskRecord) {
+  constructor(home: SubmitterNodeInfo, record: TaskRecord) {
     this.home = home
     this.recorder = new TaskRecorder(record)
     this.attempt = new NewestAttempt(this.recorder, home)
@@ -93,7 +93,7 @@ export class SubmittedTask {
   }
 
   private get isPlacedAnew(): boolean {
-    return isPlacedAnew(this.record, this.home)
+    return needsNewPlacement(this.record, this.home)
   }
 
   handle(event: SubmitterEvent, now: TaskTime): readonly SubmitterEffect[] {
@@ -189,7 +189,7 @@ export class SubmittedTask {
     patient?: boolean
     short?: Shortage
   }): void {
-    if (isMember(this.record.work)) return this.recorder.cancelled(detail)
+    if (isGroupRankWork(this.record.work)) return this.recorder.cancelled(detail)
     archiveAttempt(this.recorder)
     this.recorder.enter('placing', { detail })
     this.recorder.do({ type: 'place', exclude: this.record.refusedBy, patient, ...(short && { short }) })
@@ -223,8 +223,8 @@ export class SubmittedTask {
   /** The task returns to the queue. It never fails there for lack of capacity, because other nodes may have capacity later. */
   private onMustWait(reason: Reason, detail: string): void {
     const { state } = this.record
-    const isUpdate = state === 'placing' || (state === 'queued' && reason !== this.record.reason)
-    if ((state !== 'placing' && state !== 'queued') || this.recorder.endsAtDeadline() || !isUpdate) return
+    const isNew = state === 'placing' || (state === 'queued' && reason !== this.record.reason)
+    if ((state !== 'placing' && state !== 'queued') || this.recorder.endsAtDeadline() || !isNew) return
     // Nodes that refused the task are asked again after the wait.
     this.recorder.update({ refusedBy: [] })
     this.recorder.enter('queued', { reason, detail })
@@ -254,7 +254,7 @@ export class SubmittedTask {
       return this.attempt.offer({ reason: attached && this.attempt.isAtHome ? reason : this.attempt.reason })
     }
     const staysAway = (this.isPlacedAnew || fallback === 'wait') && !this.attempt.isAtHome
-    if (!attached || isMember(this.record.work) || staysAway) {
+    if (!attached || isGroupRankWork(this.record.work) || staysAway) {
       this.recorder.recordOnce('authority', { reason, detail: `waiting for the lease authority: ${detail}` })
       return this.requestLease(true)
     }
@@ -281,7 +281,7 @@ export class SubmittedTask {
     const { on, mayBind } = this.record
     if (on !== undefined && mayBind === true && ++this.unanswered <= PLACEMENTS_MAX)
       return this.place({ detail: `${this.attempt.current.nodeId} does not answer` })
-    this.tryWithout(reason, 'does not answer', waitsForItsMachine(this.record))
+    this.tryWithout(reason, 'does not answer', waitsForRequestedNode(this.record))
   }
 
   private onLeaseExpired(leaseId: LeaseId): void {
@@ -358,11 +358,11 @@ export class SubmittedTask {
     if (this.endsHere(isUnbegun)) return
     if (isUnbegun && isShortage(detail)) return this.waitInLine(detail)
     const isHome = this.attempt.isAtHome && !this.isPlacedAnew
-    const mayTryAgain = isHome && !attached && mayBeginAgain(this.record)
+    const mayTryAgain = isHome && !attached && mayStartNewAttempt(this.record)
     if (mayTryAgain) return this.place({ detail: `refused by this node: ${detail}` })
     // A busy machine or a lost authority leader is not the task's fault, so the task tries again.
     const isLate = detail === 'lease_unavailable' || detail === 'lease_expired'
-    if (this.attempt.isAtHome && isLate && mayBeginAgain(this.record))
+    if (this.attempt.isAtHome && isLate && mayStartNewAttempt(this.record))
       return this.fallback.begin(detail, 'its lease was too old to begin it here')
     if (isFirst || this.attempt.isAtHome)
       return this.tryWithout('offer_refused', `refused: ${detail}`, this.waitsAfter(detail))
@@ -373,7 +373,7 @@ export class SubmittedTask {
     const { on, demand } = this.record
     // The leader and the worker may learn that maintenance started or ended earlier or later than this node.
     if (refusal === 'maintenance') return on !== undefined && demand.noWait !== true
-    return PASSING_REFUSALS.has(refusal) && waitsForItsMachine(this.record)
+    return PASSING_REFUSALS.has(refusal) && waitsForRequestedNode(this.record)
   }
 
   /** Another task took the cores or memory first, so this refusal does not count against the attempt limit. */
@@ -451,7 +451,7 @@ export class SubmittedTask {
   }
 
   private lost(reason: Reason, detail: string): void {
-    const loss = lossSeen({ reason, detail }, this.recorder.now)
+    const loss = attributeLossToSleep({ reason, detail }, this.recorder.now)
     this.fallback.begin(loss.reason, loss.detail)
   }
 

@@ -3,9 +3,9 @@
 import type { BootMs, LeaseId, NodeId, PeerId, Reason, UnixMs } from '../base/index.ts'
 import type { AttemptName } from './attempt-name.ts'
 import type { BindCause, Binding } from './binding.ts'
-import type { Meeting } from './group-messages.ts'
+import type { GroupRendezvous } from './group-messages.ts'
 import type { GrantedLease, LeaseTerms } from './lease-start.ts'
-import type { FilesProgress, Pull, TaskMessage, Usage } from './messages.ts'
+import type { FilesProgress, ImagePullProgress, TaskMessage, Usage } from './messages.ts'
 import type { Attempt, DownloadState, EarlierAttempt, TaskChange, TaskRecord } from './task-record.ts'
 
 /** The time of an event, by the wall clock for the history and by the boot clock for the span of a lease. */
@@ -36,7 +36,11 @@ export type SubmitterEvent =
   /** `binding` is absent when the attempt cannot be bound. */
   | ({ readonly type: 'lease-granted'; readonly binding?: Binding | undefined } & GrantedLease)
   /** The authority cannot be reached or has no leader. With `unleased`, a bound attempt can begin all the same. */
-  | { readonly type: 'lease-unavailable'; readonly detail: string; readonly unleased?: Unleased | undefined }
+  | {
+      readonly type: 'lease-unavailable'
+      readonly detail: string
+      readonly unleased?: UnleasedAttemptTerms | undefined
+    }
   /** The intended holder gets no lease, because of an admin order or because it does not answer. */
   | { readonly type: 'holder-barred'; readonly reason: Reason; readonly detail: string }
   /** The key is still leased to the attempt that was lost, or `detail` says why another attempt may be running. */
@@ -46,7 +50,7 @@ export type SubmitterEvent =
   /** An admin has revoked a lease of this task's key. `isForced`: without waiting for its holder. */
   | { readonly type: 'lease-revoked'; readonly leaseId: LeaseId; readonly isForced: boolean }
   /** Repeated while a worker has a detached task. */
-  | ({ readonly type: 'reviewed' } & Review)
+  | ({ readonly type: 'reviewed' } & BindingReview)
   | { readonly type: 'message'; readonly from: PeerId; readonly message: TaskMessage }
   /** The peer is connected, so messages that it may have missed can be repeated. */
   | { readonly type: 'peer-connected'; readonly peer: PeerId }
@@ -89,7 +93,7 @@ export type SubmitterEvent =
       >
     }
   /** All ranks of the group have their leases, GPUs and files, and can reach each other. */
-  | { readonly type: 'round-agreed'; readonly meeting: Meeting }
+  | { readonly type: 'round-agreed'; readonly meeting: GroupRendezvous }
   | { readonly type: 'round-noted'; readonly detail: string }
   /** All ranks created in this round have ended. */
   | {
@@ -111,11 +115,11 @@ export interface RoundBlocker {
   readonly isLasting: boolean
 }
 
-export interface Unleased extends LeaseTerms {
+export interface UnleasedAttemptTerms extends LeaseTerms {
   readonly cause: BindCause
 }
 
-export interface Review {
+export interface BindingReview {
   /** `there`: the worker is connected, and may be told of a binding. */
   readonly worker: 'there' | 'unknown' | 'expelled'
   /** Why the attempt should be bound now. */
@@ -173,7 +177,7 @@ export type OrderedEffect =
   | { readonly type: 'input-read'; readonly bytes: number }
   /** The files of the task are on their way to its worker. */
   | { readonly type: 'files-going'; readonly progress: FilesProgress }
-  | { readonly type: 'pulling'; readonly pull: Pull }
+  | { readonly type: 'pulling'; readonly pull: ImagePullProgress }
   /** The task entered a state, which is reported to the user. */
   | { readonly type: 'changed'; readonly change: TaskChange }
   /** Only the history has changed. */

@@ -1,9 +1,9 @@
 import type { UnixMs } from '../base/index.ts'
-import { type AttemptName, attemptFields, sameAttempt } from './attempt-name.ts'
+import { type AttemptName, attemptFields, copyAttemptFields } from './attempt-name.ts'
 import type { TaskMessage } from './messages.ts'
-import { withoutSources } from './secrets.ts'
+import { withoutSecretSources } from './secrets.ts'
 import { sharedFactsOf } from './shared-facts.ts'
-import { type Attempt, maySave, type TaskRecord } from './task-record.ts'
+import { type Attempt, isInInterruptGracePeriod, type TaskRecord } from './task-record.ts'
 import { describeWork } from './work.ts'
 
 /**
@@ -26,7 +26,7 @@ export function envelopeMessage(
     capability_requirements_json: '{}',
     payload: JSON.stringify({
       task_description: describeWork(task.work),
-      ...withoutSources(task.work),
+      ...withoutSecretSources(task.work),
       resources: task.demand.resources,
       priority: task.demand.priority,
       session_id: task.demand.session,
@@ -55,19 +55,19 @@ export function cancelMessage(
     ...attemptFields(task.idempotencyKey, attempt),
     task_id: Number(task.taskId),
     reason,
-    ...(reason === 'cancelled_by_user' && maySave(task) && { interrupt: true }),
+    ...(reason === 'cancelled_by_user' && isInInterruptGracePeriod(task) && { interrupt: true }),
   }
 }
 
 export function renewedMessage(renew: Extract<TaskMessage, { type: 'remote_task_renew' }>): TaskMessage {
-  return { type: 'remote_task_renewed', ...sameAttempt(renew), sequence: renew.sequence }
+  return { type: 'remote_task_renewed', ...copyAttemptFields(renew), sequence: renew.sequence }
 }
 
 /** @param bytes the total output forwarded so far. */
 export function outputAckMessage(output: TaskMessage, bytes: number): TaskMessage {
-  return { type: 'remote_task_output_ack', ...sameAttempt(output), bytes }
+  return { type: 'remote_task_output_ack', ...copyAttemptFields(output), bytes }
 }
 
 export function resultAckMessage(result: TaskMessage): TaskMessage {
-  return { type: 'remote_task_result_ack', ...sameAttempt(result) }
+  return { type: 'remote_task_result_ack', ...copyAttemptFields(result) }
 }

@@ -3,7 +3,7 @@
  * one that has ended. Members are named by their position, which counts from 0.
  */
 import { assert, present, type TaskId, taskId, type UnixMs } from '../base/index.ts'
-import { numbersOf, type Ranges, rangesText, sizeOfRanges, withNumber } from '../base/values/index.ts'
+import { addToRanges, expandRanges, formatRanges, type Ranges, sizeOfRanges } from '../base/values/index.ts'
 import type { Usage } from './messages.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
 import { addMemberDownload } from './task-folder.ts'
@@ -23,7 +23,7 @@ export const newArray = (list: Omit<TaskArray, 'next' | 'open' | 'failed'>): Tas
 })
 
 /** Whether the array has started running its members. It then ends only when its last member has ended. */
-export const isArrayAtWork = ({ state, reason }: TaskRecord): boolean =>
+export const isArrayRunning = ({ state, reason }: TaskRecord): boolean =>
   state === 'queued' && reason === 'array_at_work'
 
 /** Derived from the array's id, so that a restarted node finds an existing member instead of creating a duplicate. */
@@ -44,7 +44,7 @@ function startsOf({ indices }: TaskArray): readonly number[] {
 
 const sizeOf = (array: TaskArray): number => startsOf(array).at(-1) ?? 0
 
-export function indexAt(array: TaskArray, position: number): number {
+export function arrayIndexAt(array: TaskArray, position: number): number {
   const all = startsOf(array)
   let [low, high] = [0, all.length - 1]
   while (high - low > 1) {
@@ -57,29 +57,34 @@ export function indexAt(array: TaskArray, position: number): number {
 }
 
 /** The display name of a member: its line, its machine, or its number. */
-export function labelAt(array: TaskArray, position: number): string {
-  const index = indexAt(array, position)
+export function arrayMemberLabelAt(array: TaskArray, position: number): string {
+  const index = arrayIndexAt(array, position)
   return (array.lines ?? array.machines)?.[index - 1] ?? String(index)
 }
 
 /** The numbers of the members that ended without success, are unfinished, or were never made. */
-export const notCompleted = (array: TaskArray): readonly number[] => [
-  ...numbersOf(array.failed),
-  ...array.open.map((position) => indexAt(array, position)),
-  ...Array.from({ length: sizeOf(array) - array.next }, (_, at) => indexAt(array, array.next + at)),
+export const listIncompleteIndices = (array: TaskArray): readonly number[] => [
+  ...expandRanges(array.failed),
+  ...array.open.map((position) => arrayIndexAt(array, position)),
+  ...Array.from({ length: sizeOf(array) - array.next }, (_, at) => arrayIndexAt(array, array.next + at)),
 ]
 
-export function countsOf(array: TaskArray): Record<'size' | 'completed' | 'failed' | 'unfinished', number> {
+export function countArrayMembersByState(
+  array: TaskArray,
+): Record<'size' | 'completed' | 'failed' | 'unfinished', number> {
   const [failed, unfinished] = [sizeOfRanges(array.failed), array.open.length]
   return { size: sizeOf(array), completed: array.next - unfinished - failed, failed, unfinished }
 }
 
 export function progressText(array: TaskArray): string {
-  const { size, completed, failed } = countsOf(array)
+  const { size, completed, failed } = countArrayMembersByState(array)
   return `has ${completed} of ${size} members completed${failed === 0 ? '' : `, and ${failed} without success`}`
 }
 
-export const makesMore = ({ array, cancelRequested, deadlineUnixMs }: TaskRecord, now: UnixMs): boolean =>
+export const hasMembersToCreate = (
+  { array, cancelRequested, deadlineUnixMs }: TaskRecord,
+  now: UnixMs,
+): boolean =>
   array !== undefined && array.next < sizeOf(array) && !cancelRequested && now < (deadlineUnixMs ?? now + 1)
 
 /** Creating a member needs no write of the array, because a restarted node finds it by id. A member's end does; it stays journalled until then. */
@@ -93,7 +98,7 @@ export function onArrayEvent(
     return recorder.update({ array: { ...array, next: array.next + 1, open: [...array.open, array.next] } })
   if (event.type === 'member-ended' && array.open.includes(event.position))
     memberEnded(recorder, array, event)
-  if (recorder.record.array?.open.length === 0 && !makesMore(recorder.record, recorder.now.wall))
+  if (recorder.record.array?.open.length === 0 && !hasMembersToCreate(recorder.record, recorder.now.wall))
     end(recorder, recorder.record.array)
 }
 
@@ -102,16 +107,16 @@ function memberEnded(
   before: TaskArray,
   { position, isCompleted, how, home, usage, node }: Extract<SubmitterEvent, { type: 'member-ended' }>,
 ): void {
-  const index = indexAt(before, position)
+  const index = arrayIndexAt(before, position)
   const open = before.open.filter((one) => one !== position)
   const { folder } = recorder.record
-  const failed = isCompleted ? before.failed : withNumber(before.failed, index)
+  const failed = isCompleted ? before.failed : addToRanges(before.failed, index)
   recorder.update({
     array: { ...before, open, failed, ...(usage && { usage: together(usage, before.usage) }) },
   })
   if (folder && home && node) recorder.update({ folder: addMemberDownload(folder, node, home) })
   recorder.mustWrite()
-  const line = before.lines === undefined ? '' : ` ${JSON.stringify(labelAt(before, position))}`
+  const line = before.lines === undefined ? '' : ` ${JSON.stringify(arrayMemberLabelAt(before, position))}`
   print(recorder, `${index}${line}: ${how}${besideText(home)}`)
 }
 
@@ -127,9 +132,9 @@ function together(one: Usage, other: Usage = { cpuMs: 0 }): Usage {
 
 function end(recorder: TaskRecorder, array: TaskArray): void {
   const { taskId, cancelRequested, deadlineUnixMs = Number.POSITIVE_INFINITY } = recorder.record
-  const missing = notCompleted(array)
+  const missing = listIncompleteIndices(array)
   if (missing.length === 0) return recorder.finish('completed', { reason: 'array_ended' })
-  const ranges = rangesText(missing)
+  const ranges = formatRanges(missing)
   const isTypable = ranges.length <= RANGES_SHOWN_CHARS_MAX && (array.lines ?? array.machines) === undefined
   const byHand = isTypable ? `, or submit another command with --array ${ranges}` : ''
   print(

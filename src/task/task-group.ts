@@ -25,7 +25,7 @@ export const isInRound = ({ group, state }: TaskRecord): boolean =>
 /** The members of the present round, or of the last one of a group that has ended, by rank. */
 export const membersOf = ({ group }: TaskRecord): readonly GroupMember[] => group?.members ?? []
 
-export const machinesText = (record: TaskRecord): string =>
+export const formatGroupMachines = (record: TaskRecord): string =>
   membersOf(record)
     .map(({ nodeId }) => nodeId)
     .join(', ')

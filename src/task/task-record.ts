@@ -9,9 +9,9 @@ import {
   type UnixMs,
 } from '../base/index.ts'
 import type { Ranges } from '../base/values/index.ts'
-import { rangesOf } from '../base/values/index.ts'
+import { collapseToRanges } from '../base/values/index.ts'
 import type { BindCause } from './binding.ts'
-import { meetingSchema } from './group-messages.ts'
+import { groupRendezvousSchema } from './group-messages.ts'
 import { leaseStartSchema } from './lease-start.ts'
 import { endCauseSchema, outcomeSchema, usageSchema } from './messages.ts'
 import { decodeRecord, encodeRecord } from './record-codec.ts'
@@ -192,7 +192,8 @@ const arraySchema = arrayListSchema.extend({
   failed: z
     .array(z.union([z.number(), rangeSchema]))
     .transform(
-      (all): Ranges => (all.every((one) => typeof one === 'number') ? rangesOf(all) : (all as Ranges)),
+      (all): Ranges =>
+        all.every((one) => typeof one === 'number') ? collapseToRanges(all) : (all as Ranges),
     ),
 })
 
@@ -205,7 +206,7 @@ const groupSchema = z.object({
   rounds: z.number(),
   members: groupMembersSchema,
   /** Set when all ranks have agreed to start. */
-  meeting: meetingSchema.optional(),
+  meeting: groupRendezvousSchema.optional(),
 })
 
 const recordSchema = z.object({
@@ -346,7 +347,7 @@ export function asksForResources({ demand }: Pick<TaskRecord, 'demand'>): boolea
 }
 
 /** Whether the task was interrupted, and neither a plain cancel nor a revocation has followed. */
-export const maySave = ({ isInterrupted, isEscalated, attempt }: TaskRecord): boolean =>
+export const isInInterruptGracePeriod = ({ isInterrupted, isEscalated, attempt }: TaskRecord): boolean =>
   isInterrupted === true && isEscalated !== true && attempt?.isRevoked !== true
 
 export type TaskChange = TaskRecord['history'][number]

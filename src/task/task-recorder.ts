@@ -10,9 +10,9 @@ import { LIMITS, present, type Reason, type UnixMs, unixMs } from '../base/index
 import type { RunState } from './run-states.ts'
 import type { SubmitterEffect, TaskTime } from './submitter-events.ts'
 import { isFinal, type TaskChange, type TaskRecord, type TaskState } from './task-record.ts'
-import { isMember } from './work.ts'
+import { isGroupRankWork } from './work.ts'
 
-export interface Why {
+export interface TaskChangeReason {
   readonly reason?: Reason | undefined
   /** One sentence for people. */
   readonly detail?: string | undefined
@@ -71,7 +71,7 @@ export class TaskRecorder {
     this.mustBeWritten = true
   }
 
-  enter(state: TaskState, why: Why): void {
+  enter(state: TaskState, why: TaskChangeReason): void {
     const change = this.inHistory(state, why)
     this.said.clear()
     this.current = { ...this.current, state, reason: why.reason ?? this.current.reason }
@@ -80,12 +80,12 @@ export class TaskRecorder {
   }
 
   /** Adds to the history without a change of state or reason. */
-  addHistory(why: Why): void {
+  addHistory(why: TaskChangeReason): void {
     this.effects.push({ type: 'noted', change: this.inHistory(this.current.state, why) })
   }
 
   /** Records what an attempt waits for, once per state and not at every try. */
-  recordOnce(what: 'authority' | 'lease' | 'order', why: Why): void {
+  recordOnce(what: 'authority' | 'lease' | 'order', why: TaskChangeReason): void {
     if (this.said.has(what)) return
     this.said.add(what)
     this.addHistory(why)
@@ -117,7 +117,7 @@ export class TaskRecorder {
   }
 
   get cancelReason(): Reason {
-    if (isMember(this.current.work)) return 'ended_with_group'
+    if (isGroupRankWork(this.current.work)) return 'ended_with_group'
     return this.current.replacedBy === undefined ? 'cancelled_by_user' : 'replaced'
   }
 
@@ -140,7 +140,7 @@ export class TaskRecorder {
     return present(this.time, 'the time of the event')
   }
 
-  private inHistory(state: TaskState, { reason, detail }: Why): TaskChange {
+  private inHistory(state: TaskState, { reason, detail }: TaskChangeReason): TaskChange {
     const { attempt, history } = this.current
     const hasNode = state !== 'queued' && state !== 'placing'
     const change: TaskChange = {

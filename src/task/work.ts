@@ -111,13 +111,14 @@ export function commandOf(work: Work): Command | undefined {
 export const hasTerminal = (work: Work): boolean => commandOf(work)?.terminal !== undefined
 
 /** Whether the command has a terminal or runs inside another task. It is then tied to a live user or attempt, and is never restarted. */
-export const isForNow = (work: Work): boolean => hasTerminal(work) || commandOf(work)?.inside !== undefined
+export const isInteractiveOrNested = (work: Work): boolean =>
+  hasTerminal(work) || commandOf(work)?.inside !== undefined
 
 export const filesOf = (work: Work): UploadedFolder | undefined => commandOf(work)?.files
 
 export const membershipOf = (work: Work): Membership | undefined => commandOf(work)?.group
 
-export const isMember = (work: Work): boolean => membershipOf(work) !== undefined
+export const isGroupRankWork = (work: Work): boolean => membershipOf(work) !== undefined
 
 export function functionOf(work: Work): FunctionCall | undefined {
   return 'function' in work ? work.function : undefined

@@ -2,25 +2,25 @@
 import { hkdf } from '@noble/hashes/hkdf.js'
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha512 } from '@noble/hashes/sha2.js'
-import { type Common, joined, lengthsAndValues, type Sent, utf8 } from './cpace.ts'
+import { type CpaceInputs, type CpaceMessage, concatByteArrays, concatLengthPrefixed, utf8 } from './cpace.ts'
 import type { Words } from './word-text.ts'
 
 const PURPOSE = utf8('populi-mesh/words/v1')
 const NOTHING = new Uint8Array()
 const KEY_BYTES = 32
 
-export const commonOf = (words: Words, session: Uint8Array): Common => ({
+export const buildCpaceInputs = (words: Words, session: Uint8Array): CpaceInputs => ({
   password: words,
   channel: PURPOSE,
   session,
 })
 
-export const sent = (share: Uint8Array): Sent => ({ share, data: NOTHING })
+export const buildCpaceMessage = (share: Uint8Array): CpaceMessage => ({ share, data: NOTHING })
 
 /** The initiator's confirmation tag, as recommended in section "Key confirmation" of the CPace draft. */
-export function proofOf(session: Uint8Array, key: Uint8Array, first: Sent): Uint8Array {
-  const macKey = sha512(joined(utf8('CPaceMac'), session, key))
-  return hmac(sha512, macKey, lengthsAndValues(first.share, first.data))
+export function proofOf(session: Uint8Array, key: Uint8Array, first: CpaceMessage): Uint8Array {
+  const macKey = sha512(concatByteArrays(utf8('CPaceMac'), session, key))
+  return hmac(sha512, macKey, concatLengthPrefixed(first.share, first.data))
 }
 
 /** Derives a 32-byte key that encrypts a single message from the responder. */

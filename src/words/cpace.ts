@@ -19,7 +19,7 @@ const HIGHEST_BYTE = 0x0f
 type Point = InstanceType<typeof ristretto255.Point>
 
 /** What both sides know before the exchange. */
-export interface Common {
+export interface CpaceInputs {
   readonly password: string
   /** CI: what the key is for. */
   readonly channel: Uint8Array
@@ -28,14 +28,14 @@ export interface Common {
 }
 
 /** What a side sends. */
-export interface Sent {
+export interface CpaceMessage {
   readonly share: Uint8Array
   /** AD: associated data, on which both sides must agree. */
   readonly data: Uint8Array
 }
 
 /** Computes a side's public share from its secret `scalar`. */
-export function shareOf(common: Common, scalar: Uint8Array): Uint8Array {
+export function computeCpaceShare(common: CpaceInputs, scalar: Uint8Array): Uint8Array {
   return generatorOf(common).multiply(numberOf(scalar)).toBytes()
 }
 
@@ -46,28 +46,28 @@ export function shareOf(common: Common, scalar: Uint8Array): Uint8Array {
  * @param first the initiator's message, and `second` the responder's.
  * @throws CodedError `wire.malformed` for a share that would make the key predictable.
  */
-export function commonKey(
+export function deriveCpaceKey(
   session: Uint8Array,
   { own, other }: { readonly own: Uint8Array; readonly other: Uint8Array },
-  { first, second }: { readonly first: Sent; readonly second: Sent },
+  { first, second }: { readonly first: CpaceMessage; readonly second: CpaceMessage },
 ): Uint8Array {
   const secret = pointOf(other).multiply(numberOf(own))
   return sha512(
-    joined(
-      lengthsAndValues(utf8(`${DSI}_ISK`), session, secret.toBytes()),
-      lengthsAndValues(first.share, first.data),
-      lengthsAndValues(second.share, second.data),
+    concatByteArrays(
+      concatLengthPrefixed(utf8(`${DSI}_ISK`), session, secret.toBytes()),
+      concatLengthPrefixed(first.share, first.data),
+      concatLengthPrefixed(second.share, second.data),
     ),
   )
 }
 
 /** `lv_cat` of the draft. */
-export const lengthsAndValues = (...values: readonly Uint8Array[]): Uint8Array =>
-  joined(...values.flatMap((value) => [lengthOf(value), value]))
+export const concatLengthPrefixed = (...values: readonly Uint8Array[]): Uint8Array =>
+  concatByteArrays(...values.flatMap((value) => [lengthOf(value), value]))
 
 export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 
-export function joined(...parts: readonly Uint8Array[]): Uint8Array {
+export function concatByteArrays(...parts: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))
   let at = 0
   for (const part of parts) {
@@ -77,11 +77,11 @@ export function joined(...parts: readonly Uint8Array[]): Uint8Array {
   return bytes
 }
 
-function generatorOf({ password, channel, session }: Common): Point {
-  const [prefix, secret] = [lengthsAndValues(utf8(DSI)), lengthsAndValues(utf8(password))]
+function generatorOf({ password, channel, session }: CpaceInputs): Point {
+  const [prefix, secret] = [concatLengthPrefixed(utf8(DSI)), concatLengthPrefixed(utf8(password))]
   // Padding fills the first hash block, so that hashing time does not reveal the password's length.
   const padding = new Uint8Array(Math.max(0, BLOCK_BYTES - 1 - secret.length - prefix.length))
-  const hash = sha512(joined(prefix, secret, lengthsAndValues(padding, channel, session)))
+  const hash = sha512(concatByteArrays(prefix, secret, concatLengthPrefixed(padding, channel, session)))
   return present(ristretto255_hasher.deriveToCurve?.(hash), 'the element derivation of RFC 9496')
 }
 

@@ -3,6 +3,6 @@
  * key exchange (docs/decisions/0051-three-words.md). The caller supplies all randomness.
  */
 export { SCALAR_BYTES, SESSION_BYTES } from './cpace.ts'
-export { ShownWords } from './shown-words.ts'
-export { TypedWords } from './typed-words.ts'
+export { WordExchangeResponder } from './shown-words.ts'
+export { WordExchangeInitiator } from './typed-words.ts'
 export { looksLikeWords, randomWords, readWords, type Words } from './word-text.ts'

@@ -1,6 +1,6 @@
 import { CodedError, LIMITS } from '../base/index.ts'
-import { commonOf, proofOf, sealKeyOf, sent } from './confirmation.ts'
-import { commonKey, shareOf } from './cpace.ts'
+import { buildCpaceInputs, buildCpaceMessage, proofOf, sealKeyOf } from './confirmation.ts'
+import { computeCpaceShare, deriveCpaceKey } from './cpace.ts'
 import type { Words } from './word-text.ts'
 
 /** The first message of a new machine. */
@@ -25,7 +25,7 @@ interface Exchange {
  * The responder, which displays the words. Every unconfirmed exchange counts as a guess, even while in progress, to prevent parallel
  * guessing. A duplicate message gets the same answer, so a machine may use several addresses or repeat a lost request.
  */
-export class ShownWords {
+export class WordExchangeResponder {
   readonly words: Words
   private readonly exchanges = new Map<string, Exchange>()
   private wrongProofs = 0
@@ -46,9 +46,13 @@ export class ShownWords {
     const known = this.exchanges.get(nameOf(opening))
     if (known !== undefined) return known.answer
     const { session, share } = opening
-    const first = sent(share)
-    const answer = shareOf(commonOf(this.words, session), scalar)
-    const key = commonKey(session, { own: scalar, other: share }, { first, second: sent(answer) })
+    const first = buildCpaceMessage(share)
+    const answer = computeCpaceShare(buildCpaceInputs(this.words, session), scalar)
+    const key = deriveCpaceKey(
+      session,
+      { own: scalar, other: share },
+      { first, second: buildCpaceMessage(answer) },
+    )
     const open = [...this.exchanges.values()].filter(({ isConfirmed }) => !isConfirmed).length
     this.isSpoilt = open + this.wrongProofs >= LIMITS.wordsGuessesMax
     this.refuseIfVoid()

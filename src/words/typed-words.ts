@@ -1,9 +1,9 @@
-import { commonOf, proofOf, sealKeyOf, sent } from './confirmation.ts'
-import { commonKey, shareOf } from './cpace.ts'
+import { buildCpaceInputs, buildCpaceMessage, proofOf, sealKeyOf } from './confirmation.ts'
+import { computeCpaceShare, deriveCpaceKey } from './cpace.ts'
 import type { Words } from './word-text.ts'
 
 /** The initiator, on which the user entered the words. It is the first side to prove that it knows them. */
-export class TypedWords {
+export class WordExchangeInitiator {
   readonly session: Uint8Array
   readonly share: Uint8Array
   readonly #scalar: Uint8Array
@@ -11,14 +11,18 @@ export class TypedWords {
   /** @param session 16 random bytes. @param scalar 32 secret random bytes. */
   constructor(words: Words, { session, scalar }: { session: Uint8Array; scalar: Uint8Array }) {
     this.session = session
-    this.share = shareOf(commonOf(words, session), scalar)
+    this.share = computeCpaceShare(buildCpaceInputs(words, session), scalar)
     this.#scalar = scalar
   }
 
   /** @param answer the share of the other side. @throws CodedError `wire.malformed` */
   confirm(answer: Uint8Array): { readonly proof: Uint8Array; readonly sealKey: Uint8Array } {
-    const first = sent(this.share)
-    const key = commonKey(this.session, { own: this.#scalar, other: answer }, { first, second: sent(answer) })
+    const first = buildCpaceMessage(this.share)
+    const key = deriveCpaceKey(
+      this.session,
+      { own: this.#scalar, other: answer },
+      { first, second: buildCpaceMessage(answer) },
+    )
     return { proof: proofOf(this.session, key, first), sealKey: sealKeyOf(this.session, key) }
   }
 }

@@ -1,6 +1,6 @@
 /** Three words as text: how they are chosen, and how they are read from what a person types. */
 import { CodedError } from '../base/index.ts'
-import { nearest } from '../base/values/index.ts'
+import { findClosestWord } from '../base/values/index.ts'
 import { ENGLISH } from './bip39-english.ts'
 
 declare const checked: unique symbol
@@ -13,7 +13,7 @@ const LETTERS_MIN = 4
 const SUGGESTED_MAX = 3
 const SEPARATORS = /[\s\p{Pd}\p{Pi}\p{Pf}"',.;:_`]+/u
 /** Input with more words than this is probably a sentence or a path. */
-const POLLS_MAX = 6
+const WORD_COUNT_MAX = 6
 
 /** @param random returns an unpredictable integer from 0 to `below` − 1. */
 export function randomWords(random: (below: number) => number): Words {
@@ -23,7 +23,7 @@ export function randomWords(random: (below: number) => number): Words {
 /** Whether a person probably meant words, and not an invite or the name of a file. */
 export function looksLikeWords(text: string): boolean {
   const typed = wordsOf(text)
-  return typed.length > 1 && typed.length <= POLLS_MAX && typed.every((word) => /^\p{L}+$/u.test(word))
+  return typed.length > 1 && typed.length <= WORD_COUNT_MAX && typed.every((word) => /^\p{L}+$/u.test(word))
 }
 
 /** Accepts upper case, other separators, and words abbreviated to at least four letters. @throws CodedError `input.invalid` */
@@ -61,7 +61,7 @@ function wordMeant(typed: string): string {
 function similarTo(typed: string): readonly string[] {
   const found: string[] = []
   while (found.length < SUGGESTED_MAX) {
-    const next = nearest(
+    const next = findClosestWord(
       typed,
       ENGLISH.filter((word) => !found.includes(word)),
     )

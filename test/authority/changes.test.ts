@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { AuthorityStateMachine, unwrap } from '../../src/authority/index.ts'
+import { AuthorityStateMachine, unwrapAnswer } from '../../src/authority/index.ts'
 import { encode, type LeaseId, logIndex } from '../../src/base/index.ts'
 import { A, B, codeOf, idOf, key, Replica } from './support.ts'
 
@@ -112,7 +112,7 @@ describe('a store of version 0.1', () => {
         { type: 'lease.release', leaseId: 99 as LeaseId },
         { session: 4, sequence, answeredBelow: 3 },
       ).answer
-    expect(unwrap(ask(3))).toEqual(answer)
+    expect(unwrapAnswer(ask(3))).toEqual(answer)
     expect(ask(20)).toEqual(refusal)
     expect(codeOf(ask(2))).toBe('authority.session_expired')
     expect(codeOf(ask(4))).toBe('lease.unknown')

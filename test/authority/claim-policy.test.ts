@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { mayHandle } from '../../src/authority/claim-policy.ts'
+import { mayHandleMessage } from '../../src/authority/claim-policy.ts'
 import type { MailMessage } from '../../src/authority/legacy-rows.ts'
 import { unixMs } from '../../src/base/index.ts'
 
@@ -36,7 +36,7 @@ describe('the messages that a node may handle', () => {
     ['of its own', 'public', 'new', true],
   ])('message %j, node %j of trust %j: %j', (privacyClass, visibility, trust, expected) => {
     const node = { visibility, trust_tier: trust }
-    expect(mayHandle(message({ privacyClass }), node, undefined)).toBe(expected)
+    expect(mayHandleMessage(message({ privacyClass }), node, undefined)).toBe(expected)
   })
 
   const policy = {
@@ -65,6 +65,6 @@ describe('the messages that a node may handle', () => {
     ['with lists that are null', {}, { allowed_users: null, denied_users: null }, undefined, true],
   ])('a public message for a donor: %s', (_, about, changes, owner, expected) => {
     const node = { visibility: 'public', donation_policy: { ...policy, ...changes } }
-    expect(mayHandle(message({ privacyClass: 'public', ...about }), node, owner)).toBe(expected)
+    expect(mayHandleMessage(message({ privacyClass: 'public', ...about }), node, owner)).toBe(expected)
   })
 })

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { isFarOff, majorityDistanceMs, nearerVoter } from '../../src/authority/index.ts'
+import { findNearerVoter, isFarFromMajority, majorityDistanceMs } from '../../src/authority/index.ts'
 import type { PeerId } from '../../src/base/index.ts'
 
 const peer = (name: string) => name as PeerId
@@ -17,18 +17,18 @@ test('3 voters, the leader 80 ms away from both others: one of the two should le
     [peer('desk'), [0.5, 80]],
     [peer('nas'), [0.4, 81]],
   ])
-  expect(nearerVoter(80, others, 3)).toBe('nas')
-  expect(nearerVoter(0.4, others, 3)).toBeUndefined()
+  expect(findNearerVoter(80, others, 3)).toBe('nas')
+  expect(findNearerVoter(0.4, others, 3)).toBeUndefined()
 })
 
 test('a gain that is small or less than half causes no change, and neither does a voter that did not answer', () => {
   const of = (ms: number) => new Map([[peer('nas'), [ms]]])
-  expect(nearerVoter(21, of(0.4), 3)).toBe('nas')
-  expect(nearerVoter(20, of(0.4), 3)).toBeUndefined()
-  expect(nearerVoter(200, of(101), 3)).toBeUndefined()
-  expect([nearerVoter(20, of(0), 3), isFarOff(20)]).toEqual(['nas', true])
-  expect(nearerVoter(200, new Map(), 3)).toBeUndefined()
-  expect(nearerVoter(200, new Map([[peer('nas'), []]]), 3)).toBeUndefined()
+  expect(findNearerVoter(21, of(0.4), 3)).toBe('nas')
+  expect(findNearerVoter(20, of(0.4), 3)).toBeUndefined()
+  expect(findNearerVoter(200, of(101), 3)).toBeUndefined()
+  expect([findNearerVoter(20, of(0), 3), isFarFromMajority(20)]).toEqual(['nas', true])
+  expect(findNearerVoter(200, new Map(), 3)).toBeUndefined()
+  expect(findNearerVoter(200, new Map([[peer('nas'), []]]), 3)).toBeUndefined()
 })
 
 test('for any round trips: under the new leader no voter is clearly nearer, so leadership does not swing back', () => {
@@ -40,13 +40,13 @@ test('for any round trips: under the new leader no voter is clearly nearer, so l
       const from = (self: number) => all.filter((at) => at !== self).map((at) => between(self, at))
       const next = (leader: number): number | undefined => {
         const others = all.filter((at) => at !== leader).map((at) => [peer(String(at)), from(at)] as const)
-        const found = nearerVoter(majorityDistanceMs(from(leader), size), new Map(others), size)
+        const found = findNearerVoter(majorityDistanceMs(from(leader), size), new Map(others), size)
         return found === undefined ? undefined : Number(found)
       }
       for (const leader of all) {
         const heir = next(leader)
         if (heir !== undefined) expect(next(heir)).toBeUndefined()
-        if (heir !== undefined) expect(isFarOff(majorityDistanceMs(from(leader), size))).toBe(true)
+        if (heir !== undefined) expect(isFarFromMajority(majorityDistanceMs(from(leader), size))).toBe(true)
       }
     }),
   )

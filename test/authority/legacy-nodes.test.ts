@@ -1,7 +1,7 @@
 import { encode as encode01 } from 'cborg'
 import { describe, expect, it } from 'vitest'
 import { AuthorityStateMachine } from '../../src/authority/index.ts'
-import { legacyPeer, sinceOf } from '../../src/authority/legacy-peer.ts'
+import { legacyPeer, parseLegacyJoinIndex } from '../../src/authority/legacy-peer.ts'
 import { LIMITS, logIndex, peerId } from '../../src/base/index.ts'
 import { LegacyReplica } from './legacy-support.ts'
 import { A, codeOf, idOf } from './support.ts'
@@ -137,12 +137,14 @@ describe('the peer id of a legacy node', () => {
     for (const index of [1, 10, 907, 1_000_000, Number.MAX_SAFE_INTEGER]) {
       const peer = legacyPeer(logIndex(index))
       expect(peerId(peer)).toBe(peer)
-      expect(sinceOf(peer)).toBe(index)
+      expect(parseLegacyJoinIndex(peer)).toBe(index)
     }
   })
 
   it('is never mistaken for that of a machine', () => {
-    expect(sinceOf(peerId('12D3KooWPjceQrSwdWXPyLLeABRXmuqt69Rg3sBYbU1Nft9HyQ6X'))).toBeUndefined()
-    expect(sinceOf(A)).toBeUndefined()
+    expect(
+      parseLegacyJoinIndex(peerId('12D3KooWPjceQrSwdWXPyLLeABRXmuqt69Rg3sBYbU1Nft9HyQ6X')),
+    ).toBeUndefined()
+    expect(parseLegacyJoinIndex(A)).toBeUndefined()
   })
 })

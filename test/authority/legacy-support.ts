@@ -1,4 +1,4 @@
-import { type Answer, untilOf } from '../../src/authority/answers.ts'
+import { type Answer, decodeAnswerExpiry } from '../../src/authority/answers.ts'
 import type { CommandOf } from '../../src/authority/commands.ts'
 import type { LeaseId } from '../../src/base/index.ts'
 import { A, key, Replica } from './support.ts'
@@ -60,5 +60,5 @@ export class LegacyReplica {
 
 export function untilIn(answer: Answer): number {
   if (!answer.ok) throw new TypeError(`refused: ${answer.code}`)
-  return untilOf(answer)
+  return decodeAnswerExpiry(answer)
 }

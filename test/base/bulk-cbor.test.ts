@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { decodeSharing, decodeUnchecked, encode, encodeSharing } from '../../src/base/index.ts'
+import { decodeUnchecked, decodeZeroCopy, encode, encodeZeroCopy } from '../../src/base/index.ts'
 
 const messageOf = (length: number) => ({
   kind: '\ufeffoutput',
@@ -12,16 +12,16 @@ test.each([0, 65_500, 65_535, 65_536, 70_000])(
   'both codecs read what the other wrote, with %i bytes',
   (length) => {
     const message = messageOf(length)
-    expect(decodeUnchecked(new Uint8Array(Buffer.concat(encodeSharing(message))), 'test')).toEqual(message)
-    expect(decodeSharing(encode(message), 'test')).toEqual(message)
+    expect(decodeUnchecked(new Uint8Array(Buffer.concat(encodeZeroCopy(message))), 'test')).toEqual(message)
+    expect(decodeZeroCopy(encode(message), 'test')).toEqual(message)
   },
 )
 
 test('large bytes are not copied', () => {
   const message = messageOf(65_536)
-  expect(encodeSharing(message).at(-1)).toBe(message.bytes)
+  expect(encodeZeroCopy(message).at(-1)).toBe(message.bytes)
   const encoded = encode(message)
-  expect(bytesOf(decodeSharing(encoded, 'test')).buffer).toBe(encoded.buffer)
+  expect(bytesOf(decodeZeroCopy(encoded, 'test')).buffer).toBe(encoded.buffer)
 })
 
 test.each([
@@ -36,5 +36,5 @@ test.each([
     Buffer.concat([Buffer.of(0x82, 0x5a, 0, 0, 0, 1, 7), encode(new Uint8Array(70_000))]),
   ],
 ])('large bytes that %s are refused', (_, bytes) => {
-  expect(() => decodeSharing(bytes, 'test')).toThrow('the bytes are not CBOR')
+  expect(() => decodeZeroCopy(bytes, 'test')).toThrow('the bytes are not CBOR')
 })

@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { collectGarbage, countPassingBytes, MiB } from '../../src/base/index.ts'
+import { collectGarbage, countStreamedBytes, MiB } from '../../src/base/index.ts'
 
 afterEach(() => {
   vi.unstubAllGlobals()
@@ -9,24 +9,24 @@ it('the young generation is collected each few MiB that pass', () => {
   const gc = vi.fn()
   vi.stubGlobal('gc', gc)
   // Other tests of this process may have counted bytes before.
-  countPassingBytes('in', 4 * MiB)
+  countStreamedBytes('in', 4 * MiB)
   gc.mockClear()
-  for (let piece = 0; piece < 63; piece += 1) countPassingBytes('in', MiB / 16)
+  for (let piece = 0; piece < 63; piece += 1) countStreamedBytes('in', MiB / 16)
   expect(gc).not.toHaveBeenCalled()
-  countPassingBytes('in', MiB / 16)
+  countStreamedBytes('in', MiB / 16)
   expect(gc.mock.calls).toEqual([[{ type: 'minor', execution: 'sync' }]])
-  for (let piece = 0; piece < 128; piece += 1) countPassingBytes('in', MiB / 16)
+  for (let piece = 0; piece < 128; piece += 1) countStreamedBytes('in', MiB / 16)
   expect(gc).toHaveBeenCalledTimes(3)
 })
 
 it('bytes that arrive and leave again cause one collection', () => {
   const gc = vi.fn()
   vi.stubGlobal('gc', gc)
-  countPassingBytes('in', 4 * MiB)
+  countStreamedBytes('in', 4 * MiB)
   gc.mockClear()
   for (let piece = 0; piece < 64; piece += 1) {
-    countPassingBytes('in', MiB / 16)
-    countPassingBytes('out', MiB / 16)
+    countStreamedBytes('in', MiB / 16)
+    countStreamedBytes('out', MiB / 16)
   }
   expect(gc).toHaveBeenCalledTimes(1)
 })

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { trySideBySide } from '../../src/base/index.ts'
+import { raceStaggered } from '../../src/base/index.ts'
 
 /** Runs the timers, and what they start for the end of the turn. */
 async function pass(ms: number): Promise<void> {
@@ -32,7 +32,7 @@ function attempts() {
 
 test('3 addresses, the first two swallow packets: the third is tried after 600 ms, and wins', async () => {
   const { begun, attempt, names } = attempts()
-  const result = trySideBySide(['lan', 'old', 'overlay'], attempt, undefined)
+  const result = raceStaggered(['lan', 'old', 'overlay'], attempt, undefined)
   expect(names()).toBe('lan')
   await pass(299)
   expect(names()).toBe('lan')
@@ -45,7 +45,7 @@ test('3 addresses, the first two swallow packets: the third is tried after 600 m
 
 test('an address that fails at once gives way at once, and none is begun after a success', async () => {
   const { begun, attempt, names } = attempts()
-  const result = trySideBySide(['dead', 'good', 'spare'], attempt, undefined)
+  const result = raceStaggered(['dead', 'good', 'spare'], attempt, undefined)
   begun[0]?.fail()
   await Promise.resolve()
   expect(names()).toBe('dead good')
@@ -57,7 +57,7 @@ test('an address that fails at once gives way at once, and none is begun after a
 
 test('an address that answers has its time, however slow it is; when it fails after all, the next is tried at once', async () => {
   const { begun, attempt, names } = attempts()
-  const result = trySideBySide(['silent', 'busy', 'far'], attempt, undefined)
+  const result = raceStaggered(['silent', 'busy', 'far'], attempt, undefined)
   await pass(300)
   begun[1]?.answers()
   await pass(5000)
@@ -71,7 +71,7 @@ test('an address that answers has its time, however slow it is; when it fails af
 
 test('when none answers, the failures of all are told, in the order of the addresses', async () => {
   const { begun, attempt } = attempts()
-  const result = trySideBySide(['a', 'b'], attempt, undefined)
+  const result = raceStaggered(['a', 'b'], attempt, undefined)
   const told = expect(result).rejects.toMatchObject({ errors: [{ message: 'a' }, { message: 'b' }] })
   await pass(300)
   begun[1]?.fail()
@@ -82,7 +82,7 @@ test('when none answers, the failures of all are told, in the order of the addre
 test('a caller that gives up ends the attempts, and none is begun', async () => {
   const { attempt, names } = attempts()
   const abort = new AbortController()
-  const result = trySideBySide(['a', 'b', 'c'], attempt, abort.signal)
+  const result = raceStaggered(['a', 'b', 'c'], attempt, abort.signal)
   const told = expect(result).rejects.toMatchObject({ errors: [{ message: 'a was cancelled' }] })
   abort.abort()
   await pass(1000)

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
-import { withPlaceholders } from '../../src/base/values/index.ts'
+import { expandPlaceholders } from '../../src/base/values/index.ts'
 import { ArrayProgress } from '../../src/cli/array-progress.ts'
 import { FakeControl } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
@@ -52,7 +52,7 @@ it.each([
   ['v1.0/a', 'v1.0/a|v1.0/a|a|a|v1.0|7|{x}'],
   ['a', 'a|a|a|a|.|7|{x}'],
 ])('the placeholders for %s', (line, expected) => {
-  expect(withPlaceholders('{}|{.}|{/}|{/.}|{//}|{#}|{x}', line, 7)).toBe(expected)
+  expect(expandPlaceholders('{}|{.}|{/}|{/.}|{//}|{#}|{x}', line, 7)).toBe(expected)
 })
 
 it('a list in another encoding is refused with its line', async () => {

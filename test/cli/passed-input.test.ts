@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { PeekedInput } from '../../src/cli/passed-input.ts'
-import type { WaitingInput } from '../../src/os/linux/waiting-input.ts'
+import type { PeekableInput } from '../../src/os/linux/waiting-input.ts'
 
-class FakeInput implements WaitingInput {
+class FakeInput implements PeekableInput {
   text: string
   hasEnded: boolean
 
@@ -70,9 +70,9 @@ test('a command that has read 16 KiB gets the rest as a stream', async () => {
 
 /** Peeks at its input, takes four bytes, and leaves the rest to the next program. */
 const TAKE_FOUR = `
-  import { openWaitingInput } from '${new URL('../../src/os/linux/waiting-input.ts', import.meta.url).href}'
-  const input = await openWaitingInput(0)
-  const seen = input.look(100)
+  import { openPeekableInput } from '${new URL('../../src/os/linux/waiting-input.ts', import.meta.url).href}'
+  const input = await openPeekableInput(0)
+  const seen = input.peek(100)
   console.log(String(seen).trim().replaceAll('\\n', ','), input.isAll(seen.length))
   input.take(4)
 `

@@ -1,7 +1,7 @@
 import { Writable } from 'node:stream'
 import { CodedError, logIndex, term } from '../../src/base/index.ts'
 import type { CliFeature } from '../../src/cli/command.ts'
-import type { HomeTerminal } from '../../src/cli/home-terminal.ts'
+import type { LocalTerminal } from '../../src/cli/home-terminal.ts'
 import { type CliDeps, type CliIo, type CliNode, main, type Sink, streamSink } from '../../src/cli/index.ts'
 import type { EndingSignal } from '../../src/cli/io.ts'
 import type { PassedInput } from '../../src/cli/passed-input.ts'
@@ -11,7 +11,7 @@ import { FakeControl, INVITE, NOW, STATUS } from '../node/control/fake-control.t
 import { controlOf } from '../node/control/harness.ts'
 import { FakeService } from './service/fake-service.ts'
 
-const NO_TERMINAL: HomeTerminal = {
+const NO_TERMINAL: LocalTerminal = {
   streams: [],
   size: { columns: 0, rows: 0 },
   onResized: () => undefined,
@@ -28,7 +28,7 @@ export interface Setup {
   readonly stdin?: readonly string[] | AsyncIterable<Uint8Array>
   readonly isStdinTerminal?: boolean
   readonly interfaces?: ReturnType<CliIo['interfaces']>
-  readonly terminal?: HomeTerminal
+  readonly terminal?: LocalTerminal
   readonly openInBrowser?: CliIo['openInBrowser']
   /** What `run` passes on. */
   readonly passedInput?: PassedInput

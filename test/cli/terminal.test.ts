@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { LeaseId } from '../../src/base/index.ts'
-import type { HomeTerminal } from '../../src/cli/home-terminal.ts'
-import { KeptKeys, typedKeys } from '../../src/cli/typed-keys.ts'
+import type { LocalTerminal } from '../../src/cli/home-terminal.ts'
+import { interceptEscapeKeys, KeystrokeBuffer } from '../../src/cli/typed-keys.ts'
 import { ATTIC, DETAIL, DONE, FakeControl, result, stateEvent } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
 
@@ -21,16 +21,16 @@ test.each([
   const leave = (): void => {
     hasLeft = true
   }
-  for await (const piece of typedKeys(pieces(...typed), leave)) keys.push(piece)
+  for await (const piece of interceptEscapeKeys(pieces(...typed), leave)) keys.push(piece)
   expect([Buffer.concat(keys).toString(), hasLeft]).toEqual([expected, leaves])
 })
 
-function window(streams: HomeTerminal['streams'], keys?: AsyncIterable<Uint8Array>) {
+function window(streams: LocalTerminal['streams'], keys?: AsyncIterable<Uint8Array>) {
   const state = {
     restored: undefined as boolean | undefined,
     resize: (_: { columns: number; rows: number }): void => undefined,
   }
-  const terminal: HomeTerminal = {
+  const terminal: LocalTerminal = {
     streams,
     size: { columns: 91, rows: 33 },
     onResized: (handler) => {
@@ -101,7 +101,7 @@ test('keys that were typed while the node was away reach the next reader, and no
     await typed.promise
     yield Buffer.from('b')
   }
-  const keys = new KeptKeys(keyboard())
+  const keys = new KeystrokeBuffer(keyboard())
   const first = keys[Symbol.asyncIterator]()
   expect(String((await first.next()).value)).toBe('a')
   const late = first.next()

@@ -1,7 +1,12 @@
 /** What `run`, `submit` and `wait` say of a folder that is uploaded. */
 import { expect, it } from 'vitest'
 import { type LeaseId, unixMs } from '../../src/base/index.ts'
-import type { FilesMoved, LeftOutView, RunEvent, TaskView } from '../../src/node/control/index.ts'
+import type {
+  ExcludedPathView,
+  FileTransferProgress,
+  RunEvent,
+  TaskView,
+} from '../../src/node/control/index.ts'
 import {
   ATTIC,
   DETAIL,
@@ -15,7 +20,7 @@ import {
 } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
 
-const LEFT_OUT: readonly LeftOutView[] = [
+const LEFT_OUT: readonly ExcludedPathView[] = [
   { path: '.git', bytes: 412_000_000, because: 'machine' },
   { path: '.venv', bytes: 2_800_000_000, because: 'machine' },
   { path: 'data', bytes: 9_400_000_000, because: 'ignored', by: '.gitignore' },
@@ -30,7 +35,7 @@ const HOME: NonNullable<NonNullable<TaskView['folder']>['home']> = {
   stayed: [],
 }
 const RUNNING = stateEvent({ state: 'running', node: ATTIC, leaseId: 97 as LeaseId })
-const moved = (bytes: number): FilesMoved => ({
+const moved = (bytes: number): FileTransferProgress => ({
   way: 'out',
   files: 31,
   filesTotal: 240,
@@ -74,7 +79,7 @@ it('run tells what goes along, where the command runs, and what came home', asyn
 })
 
 it('names at most five things that stay here, and those that somebody may miss before caches', async () => {
-  const ignored = (path: string, bytes: number): LeftOutView => ({
+  const ignored = (path: string, bytes: number): ExcludedPathView => ({
     path,
     bytes,
     because: 'ignored',
@@ -89,7 +94,7 @@ it('names at most five things that stay here, and those that somebody may miss b
 })
 
 it('paths and patterns in a hint are quoted as a shell needs it', async () => {
-  const leftOut: LeftOutView[] = ['*.log', "anna's runs", 'data'].map((path) => ({
+  const leftOut: ExcludedPathView[] = ['*.log', "anna's runs", 'data'].map((path) => ({
     path,
     because: 'ignored',
   }))

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { CodedError, commandLine, taskId, unixMs } from '../../src/base/index.ts'
 import { cutText, printable, textWidth } from '../../src/cli/render/text.ts'
-import { ago, duration, milliseconds } from '../../src/cli/render/time.ts'
+import { ago, duration, formatMilliseconds } from '../../src/cli/render/time.ts'
 import {
   ATTIC,
   DETAIL,
@@ -358,7 +358,7 @@ test('ages and spans read well at every size', () => {
 })
 
 test('round trips read well at every size', () => {
-  expect([0.017, 0.999, 1.04, 9.94, 10, 239.6].map(milliseconds)).toStrictEqual([
+  expect([0.017, 0.999, 1.04, 9.94, 10, 239.6].map(formatMilliseconds)).toStrictEqual([
     '0.02 ms',
     '1.00 ms',
     '1.0 ms',

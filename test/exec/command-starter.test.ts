@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import koffi from 'koffi'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { type CommandStarter, openStarter } from '../../src/exec/command-starter.ts'
+import { type CommandStarter, createCommandStarter } from '../../src/exec/command-starter.ts'
 import type { RunCommand } from '../../src/exec/protocol.ts'
 import { type SpawnedCommand, spawnCommand } from '../../src/exec/spawn-command.ts'
 import { listProcesses, sendSignal } from '../../src/os/linux/processes.ts'
@@ -42,7 +42,7 @@ describe('the pipes of a command', () => {
   })
 
   test('end when their last writer closes them, even if other commands still run', async () => {
-    const start = openStarter((message) => expect.unreachable(message))
+    const start = createCommandStarter((message) => expect.unreachable(message))
     const before = spawned(start, ['sleep', '1000'])
     const early = spawned(start, shell('exec > /dev/null 2>&1; exec sleep 1000'))
     const late = spawned(start, shell('exec 2> /dev/null; sleep 1000 & echo x > /dev/stdout'))
@@ -128,13 +128,13 @@ test('a C library before glibc 2.29 starts a command in its folder too', async (
     Reflect.apply(library.func, library, [name.replace('addchdir_np', 'absent'), ...rest])
   vi.spyOn(koffi, 'load').mockReturnValueOnce({ func: older } as never)
   const [cwd, before] = [temporaryDirectory(), process.cwd()]
-  const start = openStarter((message) => expect.unreachable(message))
+  const start = createCommandStarter((message) => expect.unreachable(message))
   const { output } = spawnCommand({ ...commandOf(['pwd']), cwd }, start)
   expect([await text(output.stdout), process.cwd()]).toEqual([`${cwd}\n`, before])
 })
 
 test('a command without limits enters a control group of its own, where one is delegated', async () => {
-  const start = openStarter((message) => expect.unreachable(message))
+  const start = createCommandStarter((message) => expect.unreachable(message))
   const { output, controlGroup } = spawnCommand(commandOf(['echo', 'hi']), start, temporaryDirectory())
   expect([await text(output.stdout), controlGroup]).toEqual(['hi\n', expect.anything()])
 })
@@ -142,7 +142,7 @@ test('a command without limits enters a control group of its own, where one is d
 describe('where the C library cannot be called', () => {
   const startAnyway = (): [CommandStarter, string[]] => {
     const warnings: string[] = []
-    const start = openStarter(
+    const start = createCommandStarter(
       (message) => warnings.push(message),
       () => {
         throw new Error('no FFI here')

@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, wri
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { type ExecutionId, silentLogger } from '../../src/base/index.ts'
-import { CommandGroup } from '../../src/exec/command-group.ts'
-import { claimDelegation, type GroupHost, NO_DELEGATION } from '../../src/exec/delegation.ts'
+import { CommandCgroup } from '../../src/exec/command-group.ts'
+import { type CgroupHost, claimDelegation, NO_DELEGATION } from '../../src/exec/delegation.ts'
 import { GuardianClient } from '../../src/exec/index.ts'
 import { ProcessSearch } from '../../src/exec/termination.ts'
 import { run, temporaryDirectory } from './world.ts'
@@ -14,14 +14,14 @@ const GROUP = '/user.slice/user-1000.slice/user@1000.service/app.slice/populi.se
 function machine(
   answer: object = {},
   controllers = 'cpu memory pids',
-): GroupHost & { readonly folder: string } {
+): CgroupHost & { readonly folder: string } {
   const groupsFolder = temporaryDirectory()
   const folder = join(groupsFolder, GROUP)
   mkdirSync(folder, { recursive: true })
   for (const at of [groupsFolder, folder]) writeFileSync(join(at, 'cgroup.controllers'), `${controllers}\n`)
   writeFileSync(join(folder, 'cgroup.procs'), `${process.pid}\n`)
   const unit = Object.entries({ Delegate: 'yes', MainPID: process.pid, ControlGroup: GROUP, ...answer })
-  const systemctl: GroupHost['systemctl'] = async (args) =>
+  const systemctl: CgroupHost['systemctl'] = async (args) =>
     args[0] === '--user' && args.at(-1) === 'populi.service'
       ? unit.map((pair) => `${pair.join('=')}\n`).join('')
       : ''
@@ -80,7 +80,7 @@ test('a group with a hidden process is killed, and is not quiet until the kernel
   mkdirSync(file(''))
   writeFileSync(file('cgroup.events'), 'populated 1\nfrozen 0\n')
   writeFileSync(file('cgroup.kill'), '', { mode: 0o200 })
-  const controlGroup = new CommandGroup(folder, '7' as ExecutionId)
+  const controlGroup = new CommandCgroup(folder, '7' as ExecutionId)
   const search = new ProcessSearch({
     leader: undefined,
     marker: 'NO=MARK',

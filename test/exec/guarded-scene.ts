@@ -1,7 +1,7 @@
 /** One real command under a `GuardedExecution`. The clock stands still unless a test moves it. */
 import { expect, onTestFinished } from 'vitest'
 import { bootMs } from '../../src/base/index.ts'
-import { openStarter } from '../../src/exec/command-starter.ts'
+import { createCommandStarter } from '../../src/exec/command-starter.ts'
 import { CommandContainers } from '../../src/exec/containers/guardian-side.ts'
 import { StartedContainers } from '../../src/exec/containers/wrappers.ts'
 import { NO_DEADLINE } from '../../src/exec/execution.ts'
@@ -22,7 +22,7 @@ interface Scene {
   pass(ms: number): void
 }
 
-const start = openStarter((message) => expect.unreachable(message))
+const start = createCommandStarter((message) => expect.unreachable(message))
 
 export const noContainers = (command: RunCommand) =>
   new CommandContainers(

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { silentLogger } from '../../src/base/index.ts'
-import { addOwnCommand } from '../../src/cli/own-command.ts'
+import { addPopuliToPath } from '../../src/cli/own-command.ts'
 import { LoginPath } from '../../src/exec/index.ts'
 import { isAlive, readProcess } from '../../src/os/index.ts'
 
@@ -93,6 +93,6 @@ test.for([
 
 test('commands find `populi` although the node was not started through PATH', () => {
   const env = { PATH: home }
-  addOwnCommand(join(home, 'data'), env)()
+  addPopuliToPath(join(home, 'data'), env)()
   expect(execFileSync('/bin/sh', ['-c', 'populi --version'], { env, encoding: 'utf8' })).toMatch(/^\d+\.\d+/)
 })

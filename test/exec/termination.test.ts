@@ -6,7 +6,7 @@ import {
   mayBelongTo,
   type ProcessCriteria,
   ProcessSearch,
-  signalsFor,
+  planKillSignals,
 } from '../../src/exec/termination.ts'
 import {
   listProcesses,
@@ -133,7 +133,7 @@ describe('a command of root', () => {
   test('in a terminal of its own gets TERM through sudo, which KILL would separate from it', () => {
     const [sudo, monitor, sleep] = [info(11, 10, 11, 10), info(12, 11, 12, 12), info(13, 12, 13, 12)]
     const found = [shellOf, sudo, monitor, sleep]
-    const signals = (round: number) => signalsFor(found, new Set([sleep]), 10, round)
+    const signals = (round: number) => planKillSignals(found, new Set([sleep]), 10, round)
     expect(signals(0)).toEqual([
       [12, 'SIGTERM'],
       [-10, 'SIGKILL'],
@@ -145,7 +145,7 @@ describe('a command of root', () => {
 
   test('in the group of the task keeps KILL away from the group until sudo had its time', () => {
     const [sudo, sleep] = [info(11, 10, 10, 10), info(12, 11, 10, 10)]
-    const signals = (round: number) => signalsFor([shellOf, sudo, sleep], new Set([sleep]), 10, round)
+    const signals = (round: number) => planKillSignals([shellOf, sudo, sleep], new Set([sleep]), 10, round)
     expect(signals(0)).toEqual([
       [11, 'SIGTERM'],
       [10, 'SIGKILL'],

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { FEATURES, LEGACY_ROUTES, type LegacyRoute } from '../../src/contract/index.ts'
+import { LEGACY_FEATURES_HEADER, LEGACY_ROUTES, type LegacyRoute } from '../../src/contract/index.ts'
 import { listening, TOKENS } from './support/client.ts'
 
 const protectedFacade = () => listening({ secrets: { tokens: TOKENS } })
@@ -79,7 +79,10 @@ test('every answer lists the features of the server, and carries the id of its r
   const { ask } = await listening()
   for (const path of ['/health', '/nope', '/v1/populi/nodes']) {
     const given = await ask(path, { headers: { 'x-request-id': 'caller-7' } })
-    expect([given.headers['x-request-id'], given.headers['x-populi-feature']]).toEqual(['caller-7', FEATURES])
+    expect([given.headers['x-request-id'], given.headers['x-populi-feature']]).toEqual([
+      'caller-7',
+      LEGACY_FEATURES_HEADER,
+    ])
     expect((await ask(path)).headers['x-request-id']).toMatch(/^[0-9a-f]{8}-([0-9a-f]{4}-){3}[0-9a-f]{12}$/)
   }
 })

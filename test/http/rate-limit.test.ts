@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { clientOf, RateLimit } from '../../src/http/rate-limit.ts'
+import { RateLimit, rateLimitKeyOf } from '../../src/http/rate-limit.ts'
 import { listening } from './support/client.ts'
 import { TestClock } from './support/fixtures.ts'
 
@@ -38,5 +38,5 @@ test.each([
   ['fe80::1%eth0', 'fe80:0:0:0'],
   ['::1', '0:0:0:0'],
 ])('%s counts as %s', (address, client) => {
-  expect(clientOf(address)).toBe(client)
+  expect(rateLimitKeyOf(address)).toBe(client)
 })

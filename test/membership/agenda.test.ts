@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { bootMs } from '../../src/base/index.ts'
-import { Agenda, Timer } from '../../src/membership/agenda.ts'
+import { Timer, TimerHeap } from '../../src/membership/agenda.ts'
 
 const commands = fc.array(
   fc.oneof(
@@ -15,7 +15,7 @@ const commands = fc.array(
 test('the agenda returns due timers, the earliest first, however timers are set, moved and cancelled', () => {
   fc.assert(
     fc.property(commands, (script) => {
-      const agenda = new Agenda()
+      const agenda = new TimerHeap()
       const timers = Array.from({ length: 10 }, () => new Timer(() => undefined))
       const set = new Map<Timer, number>()
       for (const command of script) {

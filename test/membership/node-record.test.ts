@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
-import { conform, decode, encode } from '../../src/base/index.ts'
+import { decode, encode, validateDecoded } from '../../src/base/index.ts'
 import { nodeRecordSchema } from '../../src/membership/node-record.ts'
 import { ADDITIVE_FIELDS, CAPABILITY_FIELDS, RECORD_FIELDS } from './contract-fields.ts'
 import { codeOf } from './error-code.ts'
@@ -38,18 +38,18 @@ describe('the contract', () => {
     '%s has the type of the contract, and is null or absent where that is allowed',
     (name, { unset, example, wrong }) => {
       const full: Record<string, unknown> = { ...MINIMAL, [name]: example }
-      expect(conform(nodeRecordSchema, full, 'record')).toEqual(full)
-      expect(codeOf(() => conform(nodeRecordSchema, { ...MINIMAL, [name]: wrong }, 'record'))).toBe(
+      expect(validateDecoded(nodeRecordSchema, full, 'record')).toEqual(full)
+      expect(codeOf(() => validateDecoded(nodeRecordSchema, { ...MINIMAL, [name]: wrong }, 'record'))).toBe(
         'wire.malformed',
       )
       const { [name]: _, ...absent } = full
       const empty = { ...MINIMAL, [name]: null }
       if (unset === 'never')
         for (const record of [absent, empty])
-          expect(codeOf(() => conform(nodeRecordSchema, record, 'record'))).toBe('wire.malformed')
+          expect(codeOf(() => validateDecoded(nodeRecordSchema, record, 'record'))).toBe('wire.malformed')
       else
         for (const record of [absent, empty])
-          expect(conform(nodeRecordSchema, record, 'record')).toEqual(record)
+          expect(validateDecoded(nodeRecordSchema, record, 'record')).toEqual(record)
     },
   )
 
@@ -58,15 +58,17 @@ describe('the contract', () => {
     (name, { example, wrong }) => {
       const withHint = (value: unknown) => ({ ...MINIMAL, capabilities: { [name]: value } })
       for (const value of [example, null])
-        expect(conform(nodeRecordSchema, withHint(value), 'record')).toEqual(withHint(value))
-      expect(codeOf(() => conform(nodeRecordSchema, withHint(wrong), 'record'))).toBe('wire.malformed')
+        expect(validateDecoded(nodeRecordSchema, withHint(value), 'record')).toEqual(withHint(value))
+      expect(codeOf(() => validateDecoded(nodeRecordSchema, withHint(wrong), 'record'))).toBe(
+        'wire.malformed',
+      )
     },
   )
 
   test('the golden sample of the older server is a record', () => {
     const text =
       '{"id":"n1","capabilities":{"gpu_cuda":false,"gpu_metal":false,"gpu_vulkan":false,"gpu_webgpu":false,"npu":false,"visus_eligible":false,"multi_modal":false,"prefer_gpu_compute":false,"is_low_confidence_bypass_blocked":false,"force_socrates_research":false},"version":"x","last_seen_unix_ms":1770000000000,"memory_free_bytes":null}'
-    expect(JSON.stringify(conform(nodeRecordSchema, JSON.parse(text), 'record'))).toBe(text)
+    expect(JSON.stringify(validateDecoded(nodeRecordSchema, JSON.parse(text), 'record'))).toBe(text)
   })
 })
 

@@ -3,11 +3,11 @@ import { describe, expect, it } from 'vitest'
 import { LIMITS, unixMs } from '../../src/base/index.ts'
 import {
   blockerOf,
-  endOf,
   isDrainOver,
   type Order,
   OrderTable,
   readOrder,
+  runningWorkBlockerOf,
 } from '../../src/membership/index.ts'
 import { A, anyOrder, B, NOW, order } from './order-support.ts'
 import { peer } from './support.ts'
@@ -152,7 +152,7 @@ describe('the combined effect of the orders about a node', () => {
   it('quarantine and retirement bar new work and renewals, and the gravest reason is named', () => {
     const registry = registryOf([order({ field: 'retire' }), order({ field: 'maintenance' })])
     expect(blockerOf(registry.adminState(B, now))).toBe('retired')
-    expect(endOf(registry.adminState(B, now), now)).toBe('retired')
+    expect(runningWorkBlockerOf(registry.adminState(B, now), now)).toBe('retired')
     registry.merge(order())
     expect(blockerOf(registry.adminState(B, now))).toBe('quarantined')
   })
@@ -165,7 +165,9 @@ describe('the combined effect of the orders about a node', () => {
 
   it('running work may continue until the deadline of the drain, and without a deadline until it is done', () => {
     const drained = registryOf([order({ field: 'maintenance', drainDeadlineUnixMs: NOW + 100 })])
-    const ends = [99, 100].map((ms) => endOf(drained.adminState(B, unixMs(NOW + ms)), unixMs(NOW + ms)))
+    const ends = [99, 100].map((ms) =>
+      runningWorkBlockerOf(drained.adminState(B, unixMs(NOW + ms)), unixMs(NOW + ms)),
+    )
     expect(ends).toEqual([undefined, 'maintenance'])
     const patient = registryOf([order({ field: 'maintenance' })]).adminState(B, now)
     expect(isDrainOver(patient, unixMs(NOW + 1e12))).toBe(false)

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CodedError, type PeerId } from '../../src/base/index.ts'
 import type { GossipMessage, MembershipInput, StreamMessage } from '../../src/membership/index.ts'
-import { type Fact, overrules } from '../../src/membership/member.ts'
+import { type MemberStatusFact, overrules } from '../../src/membership/member.ts'
 import { at, Driven, ROSTER, record, SELF, STRANGER, signed } from './support.ts'
 
 const PEERS = [...ROSTER.keys()]
@@ -12,11 +12,12 @@ const incarnations = fc
   .tuple(fc.integer({ min: 0, max: 3 }), fc.integer({ min: 0, max: 2 }))
   .map(([life, refutations]) => at(life, refutations))
 const statuses = fc.constantFrom('alive' as const, 'suspect' as const, 'dead' as const, 'left' as const)
-const facts: fc.Arbitrary<Fact> = fc.record({ incarnation: incarnations, status: statuses })
+const facts: fc.Arbitrary<MemberStatusFact> = fc.record({ incarnation: incarnations, status: statuses })
 const anyPeer = fc.constantFrom(...PEERS, STRANGER)
 const others = fc.constantFrom(...OTHERS)
 
-const greater = (one: Fact, other: Fact): Fact => (overrules(other, one) ? other : one)
+const greater = (one: MemberStatusFact, other: MemberStatusFact): MemberStatusFact =>
+  overrules(other, one) ? other : one
 
 describe('the rule that decides between two facts', () => {
   test('merging is commutative, associative and idempotent', () => {
@@ -59,7 +60,7 @@ describe('tables', () => {
       }),
     )
 
-    function tell(node: Driven, { of, incarnation, status }: { of: PeerId } & Fact): void {
+    function tell(node: Driven, { of, incarnation, status }: { of: PeerId } & MemberStatusFact): void {
       if (status === 'left') node.hear(of, { type: 'leave', incarnation })
       else node.hear(of, { type: 'heartbeat', incarnation, sequence: 1, recordVersion: 0 })
     }

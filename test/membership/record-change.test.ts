@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { decode, encode, LIMITS } from '../../src/base/index.ts'
 import type { NodeRecord } from '../../src/membership/index.ts'
 import { nodeRecordSchema } from '../../src/membership/node-record.ts'
-import { applyChange, recordChange } from '../../src/membership/record-change.ts'
+import { applyRecordChange, diffNodeRecords } from '../../src/membership/record-change.ts'
 import { codeOf } from './error-code.ts'
 import { anyRecord } from './random-record.ts'
 import { record } from './support.ts'
@@ -35,14 +35,14 @@ describe('a change', () => {
   test('names exactly the fields that are new, different or gone', () => {
     const { host_triple: _, ...rest } = OLD
     const next = { ...rest, running_tasks: 2, pool_id: 'p' }
-    expect(recordChange(OLD, next)).toEqual({
+    expect(diffNodeRecords(OLD, next)).toEqual({
       set: { running_tasks: 2, pool_id: 'p' },
       unset: ['host_triple'],
     })
   })
 
   test('between equal records is empty', () => {
-    expect(recordChange(OLD, { ...OLD, capabilities: { ...OLD.capabilities } })).toEqual({
+    expect(diffNodeRecords(OLD, { ...OLD, capabilities: { ...OLD.capabilities } })).toEqual({
       set: {},
       unset: [],
     })
@@ -53,25 +53,25 @@ describe('a change', () => {
       ...Object.fromEntries(Object.entries(OLD).toReversed()),
       capabilities: { hostname: 'attic', gpu_cuda: true },
     } as NodeRecord
-    expect(recordChange(OLD, reordered)).toEqual({ set: {}, unset: [] })
+    expect(diffNodeRecords(OLD, reordered)).toEqual({ set: {}, unset: [] })
   })
 
   test('distinguishes null from absent, and treats an undefined field as absent', () => {
     const { memory_free_bytes: _, ...absent } = OLD
     const change = { set: {}, unset: ['memory_free_bytes'] }
-    expect(recordChange(OLD, absent)).toEqual(change)
-    expect(recordChange(OLD, { ...OLD, memory_free_bytes: undefined })).toEqual(change)
-    expect(recordChange(absent, OLD)).toEqual({ set: { memory_free_bytes: null }, unset: [] })
+    expect(diffNodeRecords(OLD, absent)).toEqual(change)
+    expect(diffNodeRecords(OLD, { ...OLD, memory_free_bytes: undefined })).toEqual(change)
+    expect(diffNodeRecords(absent, OLD)).toEqual({ set: { memory_free_bytes: null }, unset: [] })
   })
 
   test('of one capability contains all of them, so that no old one remains', () => {
     const next = { ...OLD, capabilities: { gpu_cuda: false } }
-    expect(recordChange(OLD, next)).toEqual({ set: { capabilities: { gpu_cuda: false } }, unset: [] })
+    expect(diffNodeRecords(OLD, next)).toEqual({ set: { capabilities: { gpu_cuda: false } }, unset: [] })
   })
 
   test('is not made when the whole record is no larger', () => {
     const other = { ...record('attic', { version: '0.2.0' }), capabilities: { hostname: 'x' } }
-    expect(recordChange({ ...OLD, last_seen_unix_ms: 1 }, other)).toBeUndefined()
+    expect(diffNodeRecords({ ...OLD, last_seen_unix_ms: 1 }, other)).toBeUndefined()
   })
 
   test('is not made when it has too many fields, or one with too long a name', () => {
@@ -79,9 +79,9 @@ describe('a change', () => {
     const crowded = { ...OLD, ...padding }
     for (let field = 0; field <= LIMITS.recordFieldsMax; field += 1)
       Object.assign(crowded, { [`x_${field}`]: 1 })
-    expect(recordChange(crowded, { ...OLD, ...padding })).toBeUndefined()
+    expect(diffNodeRecords(crowded, { ...OLD, ...padding })).toBeUndefined()
     const long = { ...OLD, ...padding, ['x'.repeat(LIMITS.idBytesMax + 1)]: 1 }
-    expect(recordChange(long, { ...OLD, ...padding })).toBeUndefined()
+    expect(diffNodeRecords(long, { ...OLD, ...padding })).toBeUndefined()
   })
 })
 
@@ -89,12 +89,12 @@ describe('any two versions of a record', () => {
   test('the change, sent and applied, gives the next version byte for byte, and is smaller', () => {
     fc.assert(
       fc.property(versions, ([old, next]) => {
-        const change = recordChange(old, next)
+        const change = diffNodeRecords(old, next)
         fc.pre(change !== undefined)
         expect(encode(change).length).toBeLessThan(encode(next).length)
         const known = decode(nodeRecordSchema, encode(old), 'record')
         const received = decode(changeSchema, encode(change), 'record change')
-        expect(encode(applyChange(known, received))).toEqual(encode(next))
+        expect(encode(applyRecordChange(known, received))).toEqual(encode(next))
       }),
       { numRuns: 300 },
     )
@@ -102,16 +102,16 @@ describe('any two versions of a record', () => {
 })
 
 describe('a change is refused as wire.malformed', () => {
-  test.each<[string, Parameters<typeof applyChange>[1]]>([
+  test.each<[string, Parameters<typeof applyRecordChange>[1]]>([
     ['it takes a required field away', { set: {}, unset: ['capabilities'] }],
     ['it sets a field to a wrong type', { set: { running_tasks: 'two' }, unset: [] }],
     ['an unknown field holds what is not plain data', { set: { x: new Uint8Array(1) }, unset: [] }],
     ['a field is both set and gone', { set: { pool_id: 'p' }, unset: ['pool_id'] }],
   ])('when %s', (_, change) => {
-    expect(codeOf(() => applyChange(OLD, change))).toBe('wire.malformed')
+    expect(codeOf(() => applyRecordChange(OLD, change))).toBe('wire.malformed')
   })
 
   test('but not when it removes a field that is already gone', () => {
-    expect(applyChange(OLD, { set: {}, unset: ['never_was'] })).toEqual(OLD)
+    expect(applyRecordChange(OLD, { set: {}, unset: ['never_was'] })).toEqual(OLD)
   })
 })

@@ -3,7 +3,7 @@ import { bootMs } from '../../src/base/index.ts'
 import { Timer } from '../../src/membership/agenda.ts'
 import { LocalHealth } from '../../src/membership/local-health.ts'
 import { RoundTrip } from '../../src/membership/rtt.ts'
-import { leastSuspicionMs, Suspicion } from '../../src/membership/suspicion.ts'
+import { minSuspicionTimeoutMs, Suspicion } from '../../src/membership/suspicion.ts'
 import { LAN, numbered } from './support.ts'
 
 const timer = (): Timer => new Timer(() => undefined)
@@ -73,7 +73,7 @@ describe('the time to refute', () => {
     [100, 5000],
     [1000, 7500],
   ])('%i members: at least %i ms', (members, ms) => {
-    expect(leastSuspicionMs(LAN, members)).toBeCloseTo(ms)
+    expect(minSuspicionTimeoutMs(LAN, members)).toBeCloseTo(ms)
   })
 })
 

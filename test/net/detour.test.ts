@@ -1,6 +1,6 @@
 import type { NetworkInterfaceInfo } from 'node:os'
 import { expect, test } from 'vitest'
-import { detourTo } from '../../src/net/detour.ts'
+import { detectVpnDetour } from '../../src/net/detour.ts'
 
 const one = (address: string, bits: number): NetworkInterfaceInfo[] => [
   { address, cidr: `${address}/${bits}`, mac: '', netmask: '', family: 'IPv4', internal: false },
@@ -12,7 +12,8 @@ const INTERFACES = {
   wg0: one('10.8.0.1', 24),
 }
 /** @param local the address from which the kernel would send. */
-const detour = (host: string, local: string | undefined) => detourTo(host, INTERFACES, async () => local)
+const detour = (host: string, local: string | undefined) =>
+  detectVpnDetour(host, INTERFACES, async () => local)
 
 test('a VPN has taken over the route to the local network', async () => {
   expect(await detour('192.168.1.11', '100.71.2.9')).toEqual({
@@ -33,5 +34,5 @@ test.each([
 })
 
 test('this machine reaches itself directly', async () => {
-  expect(await detourTo('127.0.0.1')).toBeUndefined()
+  expect(await detectVpnDetour('127.0.0.1')).toBeUndefined()
 })

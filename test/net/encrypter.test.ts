@@ -4,7 +4,7 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { encrypter } from '../../src/net/encrypter.ts'
+import { createNoiseEncrypter } from '../../src/net/encrypter.ts'
 import { startPair, stopAll, WAIT } from './support.ts'
 
 const silent = Object.assign(() => undefined, {
@@ -22,7 +22,7 @@ async function party() {
     logger: { forComponent: () => silent },
     upgrader: { getStreamMuxers: () => new Map() },
   }
-  return encrypter(components as unknown as Parameters<typeof encrypter>[0])
+  return createNoiseEncrypter(components as unknown as Parameters<typeof createNoiseEncrypter>[0])
 }
 
 /** Two ends of an encrypted connection. */

@@ -1,6 +1,6 @@
 import type { NetworkInterfaceInfo } from 'node:os'
 import { expect, test } from 'vitest'
-import { isWorsePath, LINK_PATHS, pathOf } from '../../src/net/link-path.ts'
+import { classifyLinkPath, isWorsePath, LINK_PATHS } from '../../src/net/link-path.ts'
 
 const on = (address: string, cidr: string): NetworkInterfaceInfo => {
   const family = address.includes(':') ? { family: 'IPv6' as const, scopeid: 0 } : { family: 'IPv4' as const }
@@ -21,7 +21,7 @@ const INTERFACES = {
 }
 
 const path = (remote: string, local?: string, isRelayed = false) =>
-  pathOf({ remote, local, isRelayed }, INTERFACES)
+  classifyLinkPath({ remote, local, isRelayed }, INTERFACES)
 
 test.each([
   ['loopback', '127.0.0.2', '127.0.0.1'],

@@ -3,7 +3,7 @@ import { multiaddrConnectionPair } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { KiB, MiB } from '../../src/base/index.ts'
-import { muxer } from '../../src/net/muxer.ts'
+import { createYamuxMuxer } from '../../src/net/muxer.ts'
 
 const TYPE_WINDOW_UPDATE = 1
 
@@ -12,7 +12,7 @@ async function updatesFor(count: number, frameBytes: number): Promise<number> {
   const [outbound, inbound] = multiaddrConnectionPair()
   const sent = vi.spyOn(inbound, 'send')
   const sender = yamux()().createStreamMuxer(outbound)
-  const receiver = muxer().createStreamMuxer(inbound)
+  const receiver = createYamuxMuxer().createStreamMuxer(inbound)
   onTestFinished(() => {
     for (const one of [sender, receiver]) one.abort(new Error('the test has ended'))
   })

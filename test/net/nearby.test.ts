@@ -1,6 +1,6 @@
 import type { NetworkInterfaceInfo } from 'node:os'
 import { expect, test } from 'vitest'
-import { isNearby } from '../../src/net/nearby.ts'
+import { isOnSameNetwork } from '../../src/net/nearby.ts'
 
 const one = (address: string, bits: number, mac: string): NetworkInterfaceInfo[] => [
   { address, cidr: `${address}/${bits}`, mac, netmask: '', family: 'IPv4', internal: false },
@@ -12,7 +12,8 @@ const INTERFACES = {
   wg0: one('10.8.0.1', 24, NO_HARDWARE),
   tailscale0: one('100.71.2.9', 32, NO_HARDWARE),
 }
-const near = (host: string, ...neighbours: string[]) => isNearby(host, INTERFACES, () => new Set(neighbours))
+const near = (host: string, ...neighbours: string[]) =>
+  isOnSameNetwork(host, INTERFACES, () => new Set(neighbours))
 
 test('a machine on the same LAN is near when the kernel knows its hardware address', () => {
   expect(near('192.168.1.11', '192.168.1.11')).toBe(true)

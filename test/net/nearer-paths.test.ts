@@ -3,7 +3,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { afterEach, expect, test, vi } from 'vitest'
 import { type PeerId, Random, silentLogger } from '../../src/base/index.ts'
 import type { Link } from '../../src/net/link.ts'
-import { NearerPaths } from '../../src/net/nearer-paths.ts'
+import { PathUpgrader } from '../../src/net/nearer-paths.ts'
 import { rankOfAddress, rankOfConnection } from '../../src/net/nearness.ts'
 import { TestClock } from '../http/support/fixtures.ts'
 import { bytes, hostOf, startPair, stopAll, WAIT } from './support.ts'
@@ -40,7 +40,7 @@ test('a nearer address is dialled at growing intervals, not while byte streams a
   const link = { peer: 'one' as PeerId } as Link
   const state = { isBusy: false, rank: 3 }
   const dials: number[] = []
-  const paths = new NearerPaths({
+  const paths = new PathUpgrader({
     clock,
     random: new Random(1),
     logger: silentLogger,
@@ -87,7 +87,7 @@ test.each([
   const clock = new TestClock()
   const link = { peer: 'one' } as Link
   const dials: string[] = []
-  const paths = new NearerPaths({
+  const paths = new PathUpgrader({
     clock,
     random: new Random(1),
     logger: silentLogger,

@@ -6,7 +6,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { createSocksServer } from '../../bootstrap/drill/trip/socks-server.ts'
 import { peerIdOfSeed } from '../../src/net/identity.ts'
-import { connectThrough, routesTo } from '../../src/net/proxy/index.ts'
+import { connectThroughProxy, routesTo } from '../../src/net/proxy/index.ts'
 import { postToMesh } from '../../src/node/identity/index.ts'
 import { bytes, seeds, startNode, stopAll, WAIT } from './support.ts'
 
@@ -49,7 +49,7 @@ test('a request to join goes through the proxy, which resolves the name', async 
 
 test('an error names the proxy and the cause, and never the password', async () => {
   const { port } = await proxy()
-  const thrown = await connectThrough(
+  const thrown = await connectThroughProxy(
     `socks5://ada:secret@127.0.0.1:${port}`,
     { host: 'desk', port: 1 },
     never,

@@ -7,13 +7,13 @@ import { describe, expect, test } from 'vitest'
 import { bootMs, Random } from '../../src/base/index.ts'
 import { AbuseLedger } from '../../src/net/abuse-ledger.ts'
 import {
-  addressOfPeer,
-  announced,
-  announcedWith,
-  listenAddress,
-  stillThere,
+  dropStaleAddresses,
+  parseListenAddress,
+  parsePeerAddress,
+  preferReachableAddresses,
+  selectAnnouncedAddresses,
 } from '../../src/net/addresses.ts'
-import { isChooser, replaces } from '../../src/net/arbitration.ts'
+import { isChooser, shouldReplaceConnection } from '../../src/net/arbitration.ts'
 import { backoffMs } from '../../src/net/backoff.ts'
 import { reasonOf } from '../../src/net/failure.ts'
 import { peerIdOfSeed } from '../../src/net/index.ts'
@@ -43,22 +43,24 @@ describe('arbitration', () => {
   })
 
   test('both dialled at once: the connection that came first stays', () => {
-    expect(replaces(inUse('outbound', 10), 'inbound', 5000)).toBe(false)
-    expect(replaces(inUse('inbound', 10), 'outbound', 5000)).toBe(false)
+    expect(shouldReplaceConnection(inUse('outbound', 10), 'inbound', 5000)).toBe(false)
+    expect(shouldReplaceConnection(inUse('inbound', 10), 'outbound', 5000)).toBe(false)
   })
 
   test('the other side dials later: it has lost the connection in use, which goes', () => {
-    expect(replaces(inUse('outbound', 5001), 'inbound', 5000)).toBe(true)
-    expect(replaces(inUse('inbound', 10), 'inbound', 5000)).toBe(true)
+    expect(shouldReplaceConnection(inUse('outbound', 5001), 'inbound', 5000)).toBe(true)
+    expect(shouldReplaceConnection(inUse('inbound', 10), 'inbound', 5000)).toBe(true)
   })
 
   test('a nearer path takes over, whoever dialled it', () => {
     for (const direction of ['inbound', 'outbound'] as const)
-      expect(replaces({ ...inUse('outbound', 10), isFarther: true }, direction, 5000)).toBe(true)
+      expect(shouldReplaceConnection({ ...inUse('outbound', 10), isFarther: true }, direction, 5000)).toBe(
+        true,
+      )
   })
 
   test('a connection that is not open never stays', () => {
-    expect(replaces(inUse('outbound', 10, false), 'outbound', 5000)).toBe(true)
+    expect(shouldReplaceConnection(inUse('outbound', 10, false), 'outbound', 5000)).toBe(true)
   })
 })
 
@@ -100,18 +102,20 @@ describe('abuse', () => {
 
 describe('addresses', () => {
   test('an address of a peer gets its id, and one that names another peer is refused', () => {
-    expect(addressOfPeer(one, '/ip4/10.0.0.1/tcp/9846')?.toString()).toBe(`/ip4/10.0.0.1/tcp/9846/p2p/${one}`)
-    expect(addressOfPeer(one, `/dns4/nas.lan/tcp/1/p2p/${one}`)?.toString()).toBe(
+    expect(parsePeerAddress(one, '/ip4/10.0.0.1/tcp/9846')?.toString()).toBe(
+      `/ip4/10.0.0.1/tcp/9846/p2p/${one}`,
+    )
+    expect(parsePeerAddress(one, `/dns4/nas.lan/tcp/1/p2p/${one}`)?.toString()).toBe(
       `/dns4/nas.lan/tcp/1/p2p/${one}`,
     )
-    expect(addressOfPeer(one, `/ip4/10.0.0.1/tcp/9846/p2p/${two}`)).toBeUndefined()
+    expect(parsePeerAddress(one, `/ip4/10.0.0.1/tcp/9846/p2p/${two}`)).toBeUndefined()
     for (const bad of ['', 'x', '/ip4/10.0.0.1/udp/1', '/ip4/10.0.0.1', `/ip4/${'1'.repeat(600)}/tcp/1`])
-      expect(addressOfPeer(one, bad)).toBeUndefined()
+      expect(parsePeerAddress(one, bad)).toBeUndefined()
   })
 
   test('both families and names can be listened on', () => {
     for (const good of ['/ip4/0.0.0.0/tcp/0', '/ip6/::1/tcp/9846', '/dns4/localhost/tcp/9846'])
-      expect(listenAddress(good, 'listen address').toString()).toBe(good)
+      expect(parseListenAddress(good, 'listen address').toString()).toBe(good)
   })
 
   test('loopback and link-local are announced only if there are no others', () => {
@@ -121,7 +125,8 @@ describe('addresses', () => {
       '/ip4/10.0.0.1/tcp/1',
       '/ip4/100.64.0.1/tcp/1',
     ]
-    const texts = (list: readonly string[]) => announced(list.map((each) => multiaddr(each))).map(String)
+    const texts = (list: readonly string[]) =>
+      preferReachableAddresses(list.map((each) => multiaddr(each))).map(String)
     expect(texts(all)).toEqual(all.slice(2))
     expect(texts(all.slice(0, 1))).toEqual(all.slice(0, 1))
   })
@@ -129,9 +134,9 @@ describe('addresses', () => {
   test('an address that no interface has any more is not announced', () => {
     const interfaces = { wg0: [{ address: '10.8.0.9' }], lo: [{ address: '127.0.0.1' }] }
     const all = ['/ip4/10.8.0.3/tcp/1', '/ip4/10.8.0.9/tcp/1', '/ip4/127.0.0.2/tcp/1', '/dns4/nas.lan/tcp/1']
-    const left = stillThere(
+    const left = dropStaleAddresses(
       all.map((each) => multiaddr(each)),
-      interfaces as unknown as Parameters<typeof stillThere>[1],
+      interfaces as unknown as Parameters<typeof dropStaleAddresses>[1],
     )
     expect(left.map(String)).toEqual(all.slice(1))
   })
@@ -143,10 +148,10 @@ describe('addresses', () => {
     const gone = `/ip4/10.8.0.3/tcp/1/p2p/${one}`
     const router = '/dns4/home.example/tcp/7'
     const select = (all: readonly string[]) =>
-      announcedWith(
+      selectAnnouncedAddresses(
         [router],
         all.map((each) => multiaddr(each)),
-        interfaces as unknown as Parameters<typeof stillThere>[1],
+        interfaces as unknown as Parameters<typeof dropStaleAddresses>[1],
       ).map(String)
     const given = `${router}/p2p/${one}`
     expect(select([loopback, lan, gone, given])).toEqual([given, lan])

@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
 import { ActiveStreams } from '../../src/net/active-streams.ts'
-import { WriteTurns } from '../../src/net/write-turns.ts'
+import { WriteScheduler } from '../../src/net/write-turns.ts'
 
 beforeEach(() => vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => vi.useRealTimers())
 
 it('streams write in turn while the connection has room, and continue where they stopped', async () => {
-  const turns = new WriteTurns()
+  const turns = new WriteScheduler()
   const written: string[] = []
   let space = 5
   const writer = (name: string) => ({
@@ -33,7 +33,7 @@ it('streams write in turn while the connection has room, and continue where they
 
 it('parts grow by what the connection takes at once, and are small again when it was full', async () => {
   const { peerWriteBytesMax: least, peerBulkWriteBytesMax: most } = LIMITS
-  const turns = new WriteTurns()
+  const turns = new WriteScheduler()
   const allowed: number[] = []
   const taken = [10, least, most, most, 0, 0]
   turns.ask({

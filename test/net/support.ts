@@ -22,7 +22,7 @@ import { CreditAccount, encodeCredit } from '../../src/net/frame.ts'
 import { peerIdOfSeed, privateKeyOfSeed } from '../../src/net/identity.ts'
 import { MeshNetwork, type NetSettings, type PeerEvent, type Protocol } from '../../src/net/index.ts'
 import type { MeshNetworkInit } from '../../src/net/mesh-network.ts'
-import { muxer } from '../../src/net/muxer.ts'
+import { createYamuxMuxer } from '../../src/net/muxer.ts'
 import { gossipTopic, PROTOCOLS, protocolName, servicePrefix } from '../../src/net/protocols.ts'
 
 export const SCOPE: ScopeId = scopeId('testscopetestscope')
@@ -143,7 +143,7 @@ export async function startRaw(seed: Uint8Array) {
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tcp()],
     connectionEncrypters: [noise()],
-    streamMuxers: [muxer],
+    streamMuxers: [createYamuxMuxer],
     connectionGater: { denyDialMultiaddr: () => false },
     connectionMonitor: { enabled: false },
     services: {

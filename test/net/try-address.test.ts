@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { present } from '../../src/base/index.ts'
-import { tryAddress } from '../../src/net/try-address.ts'
+import { probeNodeAddress } from '../../src/net/try-address.ts'
 import { startPair, stopAll } from './support.ts'
 
 /** A busy machine answers late, and that must not fail a test. */
@@ -33,23 +33,23 @@ async function listen(answer: string | undefined): Promise<string> {
 test('a node answers short and long messages, and its connections stay as they are', async () => {
   const { a, b } = await startPair()
   const address = present(a.listening()[0], 'an address')
-  expect(await tryAddress(address, PATIENT_MS)).toMatchObject({ outcome: 'works', via: { name: 'lo' } })
+  expect(await probeNodeAddress(address, PATIENT_MS)).toMatchObject({ outcome: 'works', via: { name: 'lo' } })
   expect(a.network.isConnected(b.peer)).toBe(true)
 })
 
 test('a node that answers only short messages: long ones are lost on the way', async () => {
   const address = await listen('\x13/multistream/1.0.0\n')
-  expect(await tryAddress(address, 1000)).toMatchObject({ outcome: 'long_lost' })
+  expect(await probeNodeAddress(address, 1000)).toMatchObject({ outcome: 'long_lost' })
 })
 
 test('a port where something else answers', async () => {
-  expect(await tryAddress(await listen('HTTP/1.1 400 Bad Request\r\n\r\n'), PATIENT_MS)).toMatchObject({
+  expect(await probeNodeAddress(await listen('HTTP/1.1 400 Bad Request\r\n\r\n'), PATIENT_MS)).toMatchObject({
     outcome: 'other_program',
   })
 })
 
 test('a port where nothing answers', async () => {
-  expect(await tryAddress(await listen(undefined), SHORT_MS)).toMatchObject({ outcome: 'silent' })
+  expect(await probeNodeAddress(await listen(undefined), SHORT_MS)).toMatchObject({ outcome: 'silent' })
 })
 
 test('a port where nothing listens', async () => {
@@ -57,5 +57,5 @@ test('a port where nothing listens', async () => {
   const [server] = servers.splice(0)
   server?.close()
   await once(present(server, 'a server'), 'close')
-  expect(await tryAddress(address, PATIENT_MS)).toMatchObject({ outcome: 'refused' })
+  expect(await probeNodeAddress(address, PATIENT_MS)).toMatchObject({ outcome: 'refused' })
 })

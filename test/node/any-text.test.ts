@@ -8,9 +8,9 @@ import { decodeSnapshot } from '../../src/authority/index.ts'
 import { CodedError, MiB, silentLogger } from '../../src/base/index.ts'
 import { LEGACY_ROUTES, type ObjectShape, rawJson, type Shape } from '../../src/contract/index.ts'
 import { CALLERS } from '../../src/http/caller.ts'
-import { endpointsOf } from '../../src/http/endpoints.ts'
+import { buildFacadeEndpoints } from '../../src/http/endpoints.ts'
 import { Refused, type Reply } from '../../src/http/reply.ts'
-import { trimmed } from '../../src/http/trimmed.ts'
+import { trimUnicodeWhitespace } from '../../src/http/trimmed.ts'
 import { legacyMeshAt, outcome } from './support/legacy-mesh.ts'
 import { VirtualMesh } from './support/virtual-mesh.ts'
 
@@ -121,7 +121,7 @@ async function ask(node: string, route: keyof typeof LEGACY_ROUTES, body?: unkno
     },
   } as never
   const { time: clock } = mesh.get(node)
-  const endpoints = endpointsOf({ enrol: undefined as never, legacy, clock, logger: silentLogger })
+  const endpoints = buildFacadeEndpoints({ enrol: undefined as never, legacy, clock, logger: silentLogger })
   const endpoint = endpoints.find(({ path }) => path === LEGACY_ROUTES[route].path)
   if (endpoint === undefined) throw new RangeError(route)
   const call = {
@@ -175,7 +175,8 @@ describe('3 nodes and any text', () => {
           expect(ANSWERS, JSON.stringify(told)).toContain(status)
           // A heartbeat changes some fields and leaves the others.
           const kept = status === 200 && route !== 'heartbeat' ? at(answer, path) : undefined
-          if (kept !== undefined) expect([text, trimmed(text)], JSON.stringify(told)).toContain(kept)
+          if (kept !== undefined)
+            expect([text, trimUnicodeWhitespace(text)], JSON.stringify(told)).toContain(kept)
           turn += 1
         }
         expect((await ask('b', route, body(HALF))).status).toBe(400)

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { LimitBlocker } from '../../src/base/index.ts'
-import { checkLimits } from '../../src/node/submitter/task-work.ts'
+import { checkFunctionResources } from '../../src/node/submitter/task-work.ts'
 import { Scene } from '../features/schedules/scene.ts'
 import { TaskScene } from './support/task-scene.ts'
 import type { VirtualMesh } from './support/virtual-mesh.ts'
@@ -62,7 +62,7 @@ it('2 nodes: a schedule needs a machine that enforces its limits, and its run te
 })
 
 it('a function with limits is refused', () => {
-  expect(() => checkLimits({ function: { name: 'f', input_json: '1' } }, demand)).toThrow(
+  expect(() => checkFunctionResources({ function: { name: 'f', input_json: '1' } }, demand)).toThrow(
     'only for a command',
   )
 })

@@ -1,7 +1,7 @@
 /** Ctrl-C in `populi run`, in virtual time. Leases last 3 s, which is much less than the commands need to save. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LIMITS, present } from '../../src/base/index.ts'
-import { cancelsOf } from '../../src/features/rollout/node/statistics.ts'
+import { cancelLatenciesMsOf } from '../../src/features/rollout/node/statistics.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
 import { GroupScene } from './support/group-scene.ts'
 import { type Options, printed, TaskScene } from './support/task-scene.ts'
@@ -44,7 +44,7 @@ describe('3 voters: an interrupted task', () => {
   ])('%s: saves for longer than its lease, and does not count for the gate `cancel`', async (_, options) => {
     const task = await saving(options)
     await expectSaved(task)
-    expect(cancelsOf(task.task.record)).toEqual([])
+    expect(cancelLatenciesMsOf(task.task.record)).toEqual([])
   })
 
   it('loses none of the output that it prints while it saves', async () => {
@@ -118,7 +118,7 @@ describe('3 voters: an interrupted task', () => {
     task.interrupt()
     await scene.mesh.time.until('it has ended', () => task.isEnded, 200)
     expect(task.task.record.isInterrupted).toBeUndefined()
-    expect(cancelsOf(task.task.record)).toHaveLength(1)
+    expect(cancelLatenciesMsOf(task.task.record)).toHaveLength(1)
   })
 })
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { CodedError } from '../../src/base/index.ts'
 import type { OwnInterface } from '../../src/net/interfaces/index.ts'
-import { Listening } from '../../src/node/listening.ts'
+import { ListenerManager } from '../../src/node/listening.ts'
 import { LogCapture } from '../http/support/fixtures.ts'
 import { VirtualTime } from './support/virtual-time.ts'
 
@@ -23,7 +23,7 @@ function machine(
   const time = new VirtualTime()
   const state = { interfaces }
   const config = { peerOn, peerHost: host, facadeHost: host }
-  const listening = new Listening({
+  const listening = new ListenerManager({
     config,
     scheduler: time,
     logger: new LogCapture(),

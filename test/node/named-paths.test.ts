@@ -1,12 +1,12 @@
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { valueFrom } from '../../src/base/values/index.ts'
+import { parseValueOrThrow } from '../../src/base/values/index.ts'
 import { SETTINGS } from '../../src/node/config/index.ts'
-import { withPaths } from '../../src/node/worker/attempt-execution.ts'
+import { expandNamedPaths } from '../../src/node/worker/attempt-execution.ts'
 
 const HERE = { photos: '/my $& photos', file: '/other' }
-const read = (given: unknown) => valueFrom(SETTINGS.paths.kind, 'paths', given)
+const read = (given: unknown) => parseValueOrThrow(SETTINGS.paths.kind, 'paths', given)
 
 it.each([
   ['@photos/2026', '/my $& photos/2026'],
@@ -17,7 +17,7 @@ it.each([
     word,
   ]),
 ])('for a task that asks for photos, %s becomes %s', (word, placed) => {
-  expect(withPaths({ argv: [word, word], cwd: word, env: { A: word } }, ['photos'], HERE)).toEqual({
+  expect(expandNamedPaths({ argv: [word, word], cwd: word, env: { A: word } }, ['photos'], HERE)).toEqual({
     argv: [placed, placed],
     cwd: placed,
     env: { A: placed, POPULI_PATH_PHOTOS: HERE.photos },
@@ -25,7 +25,7 @@ it.each([
 })
 
 it('a command does not start when its path was removed after it was placed', () => {
-  expect(() => withPaths({ argv: ['ls'], env: {} }, ['constructor'], HERE)).toThrow(
+  expect(() => expandNamedPaths({ argv: ['ls'], env: {} }, ['constructor'], HERE)).toThrow(
     'no path named constructor',
   )
 })

@@ -2,8 +2,8 @@
 
 import { afterEach, describe, expect, it } from 'vitest'
 import { LIMITS, nodeId } from '../../src/base/index.ts'
-import { membersNow } from '../../src/node/submitter/array-members.ts'
-import { repeatedTask } from '../../src/node/submitter/repeated-task.ts'
+import { countArrayMembers } from '../../src/node/submitter/array-members.ts'
+import { buildRetryRequest } from '../../src/node/submitter/repeated-task.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
 import { SizedMesh } from './support/sized-mesh.ts'
 import { numbered, printed } from './support/task-scene.ts'
@@ -154,7 +154,9 @@ describe('a worker that stops answering', () => {
     await mesh.time.run(1500)
     mesh.scene.mesh.kill('c')
     await mesh.time.run(10_000)
-    expect(membersNow(task.taskId, mesh.scene.mesh.get('a').node.submitter.unfinished())).toMatchObject({
+    expect(
+      countArrayMembers(task.taskId, mesh.scene.mesh.get('a').node.submitter.unfinished()),
+    ).toMatchObject({
       running: 0,
       awayText: expect.stringContaining('4 members are bound to c'),
     })
@@ -228,7 +230,7 @@ describe('lines and machines', () => {
         .sort((a, b) => a.from - b.from)
         .map(({ argv }) => argv[2]),
     ).toEqual(['x100y', 'x$& {}y', 'x200y'])
-    expect(repeatedTask(record, { onlyFailed: true }).array).toMatchObject({ indices: [[1, 3]], lines })
+    expect(buildRetryRequest(record, { onlyFailed: true }).array).toMatchObject({ indices: [[1, 3]], lines })
   })
 
   it('a member for a machine runs there, and not at home when that machine is lost', async () => {

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { openMemoryStores } from '../../simulations/world/memory-disk.ts'
 import { encode, type LogFields, logIndex, present, silentLogger } from '../../src/base/index.ts'
-import { type NodeStores, savedItems } from '../../src/store/index.ts'
+import { loadSavedItems, type NodeStores } from '../../src/store/index.ts'
 import { attemptKey } from '../../src/task/index.ts'
 import { legacyMeshAt, outcome, record } from './support/legacy-mesh.ts'
 import { TaskScene } from './support/task-scene.ts'
@@ -59,7 +59,13 @@ it('of a saved list the items are left out that cannot be read, and the log tell
   const said: LogFields[] = []
   const logger = { ...silentLogger, error: (fields: LogFields) => void said.push(fields) }
   const read = (saved: Uint8Array | undefined) =>
-    savedItems({ get: () => saved, put: () => Promise.resolve() }, 'names', z.string().min(1), 'name', logger)
+    loadSavedItems(
+      { get: () => saved, put: () => Promise.resolve() },
+      'names',
+      z.string().min(1),
+      'name',
+      logger,
+    )
   expect(read(undefined)).toEqual([])
   expect(read(encode(['a', '', 7, 'b']))).toEqual(['a', 'b'])
   expect(said).toHaveLength(2)

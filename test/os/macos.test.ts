@@ -8,8 +8,8 @@ import { proposedInterfaces } from '../../src/cli/setup/proposed-interfaces.ts'
 import { deniedFolderNotices } from '../../src/features/doctor/cli/owner-advice.ts'
 import { findDeniedFolders } from '../../src/features/doctor/node/protected-folders.ts'
 import { ownInterfaces } from '../../src/net/interfaces/index.ts'
-import { refuseToShadow } from '../../src/os/index.ts'
-import { availableIn } from '../../src/os/macos/memory.ts'
+import { refusePortShadowing } from '../../src/os/index.ts'
+import { parseVmStatAvailableBytes } from '../../src/os/macos/memory.ts'
 import { macPower } from '../../src/os/macos/power.ts'
 import { DiskBudget } from '../../src/store/disk-budget.ts'
 import { openLevelEngine } from '../../src/store/level-engine.ts'
@@ -33,10 +33,10 @@ test.for([
 
 test('pages of the file cache count as available memory', () => {
   const counts = 'Pages free:   1.\nPages active:   20.\nPages inactive:   300.\nPages speculative:   4000.\n'
-  expect(availableIn(`Mach Virtual Memory Statistics: (page size of 16384 bytes)\n${counts}`)).toBe(
-    4301 * 16_384,
-  )
-  expect(availableIn('')).toBeUndefined()
+  expect(
+    parseVmStatAvailableBytes(`Mach Virtual Memory Statistics: (page size of 16384 bytes)\n${counts}`),
+  ).toBe(4301 * 16_384)
+  expect(parseVmStatAvailableBytes('')).toBeUndefined()
 })
 
 test('Wi-Fi and Tailscale are proposed, and the bridge of virtual machines is not', () => {
@@ -69,9 +69,9 @@ test('a port that another program holds counts as taken, although macOS would gi
   const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
-  await expect(refuseToShadow('127.0.0.1', port)).rejects.toMatchObject({ code: 'EADDRINUSE' })
+  await expect(refusePortShadowing('127.0.0.1', port)).rejects.toMatchObject({ code: 'EADDRINUSE' })
   await once(server.close(), 'close')
-  await refuseToShadow('127.0.0.1', port)
+  await refusePortShadowing('127.0.0.1', port)
 })
 
 test('the folders that macOS keeps from the node are named, with the program that needs the permission', async () => {

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { OwnLimits } from '../../src/os/linux/own-limits.ts'
+import { OwnCgroupLimits } from '../../src/os/linux/own-limits.ts'
 
 const GIB = 2 ** 30
 const NO_LIMIT_V1 = '9223372036854771712'
@@ -13,7 +13,7 @@ function limitsOf(
   groups: string,
   mounts: string,
   files: Readonly<Record<string, string | number>>,
-): OwnLimits {
+): OwnCgroupLimits {
   const root = mkdtempSync(join(tmpdir(), 'populi-groups-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
   const all = { '../../../proc/self/cgroup': groups, '../../../proc/self/mountinfo': mounts, ...files }
@@ -22,7 +22,7 @@ function limitsOf(
     mkdirSync(dirname(path), { recursive: true })
     writeFileSync(path, `${text}\n`)
   }
-  return new OwnLimits(64 * GIB, root)
+  return new OwnCgroupLimits(64 * GIB, root)
 }
 
 test('version 2: the lowest limits of the group and its ancestors count, and cached files are free', () => {

@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest'
 import { GuardianClient } from '../../src/exec/index.ts'
 import { Outbox } from '../../src/features/artifacts/node/outbox.ts'
 import { Dashboard } from '../../src/features/dashboard/node/dashboard.ts'
-import { LongMessages } from '../../src/features/doctor/node/long-messages.ts'
+import { LongMessageMonitor } from '../../src/features/doctor/node/long-messages.ts'
 import { CopyJobs } from '../../src/features/files/node/copy-jobs.ts'
 import { FilesClient } from '../../src/features/files/process/index.ts'
 import { OwnAbsence } from '../../src/features/fleet/node/own-absence.ts'
@@ -23,7 +23,7 @@ import { KeepAwake } from '../../src/node/awake/keep-awake.ts'
 import { DeviceWatch } from '../../src/node/devices/device-watch.ts'
 import { EventLog } from '../../src/node/events/event-log.ts'
 import { startNode } from '../../src/node/index.ts'
-import { Listening } from '../../src/node/listening.ts'
+import { ListenerManager } from '../../src/node/listening.ts'
 import { MembershipDriver } from '../../src/node/members/membership-driver.ts'
 import { Submitter } from '../../src/node/submitter/submitter.ts'
 import { Worker } from '../../src/node/worker/worker.ts'
@@ -31,9 +31,9 @@ import { temporaryFolder } from '../node/control/harness.ts'
 import { LOOPBACK_FLAGS } from '../node/support/declarations.ts'
 
 const PARTS = [
-  ...[EventLog, DeviceWatch, GuardianClient, MeshNetwork, Listening, KeepAwake, Worker, Submitter],
+  ...[EventLog, DeviceWatch, GuardianClient, MeshNetwork, ListenerManager, KeepAwake, Worker, Submitter],
   ...[MembershipDriver, OwnSchedules, CopyJobs, FilesClient, Outbox, Forwards, LegacyWork, OwnAbsence],
-  ...[Dashboard, Models, Reactions, OtelExport, Rollout, LongMessages],
+  ...[Dashboard, Models, Reactions, OtelExport, Rollout, LongMessageMonitor],
 ]
 
 test('the parts of a node start and stop in the order of the released versions', async () => {

@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest'
 import type { GpuKind, Resources } from '../../src/base/index.ts'
 import {
   type Candidate,
+  chooseGpusForTask,
   type Device,
   deviceObjections,
-  fitDevices,
   place,
-  settledKind,
+  resolveGpuKind,
 } from '../../src/placement/index.ts'
 import { candidate, gpu, HERE, needing, OPEN, PLAIN } from './support.ts'
 
@@ -27,7 +27,7 @@ describe('the GPUs of one machine', () => {
     [{ gpus: 3, gpu_kind: 'any' }, undefined],
     [{ gpus: 2, gpu_kind: 'any', min_cuda: '12' }, undefined],
   ])('%j gets %j', (resources, kinds) => {
-    expect(fitDevices(resources, gpus)?.devices.map(({ kind = 'nvidia' }) => kind)).toEqual(kinds)
+    expect(chooseGpusForTask(resources, gpus)?.devices.map(({ kind = 'nvidia' }) => kind)).toEqual(kinds)
     expect(deviceObjections(resources, gpus)).toEqual(kinds ? [] : ['gpu_kind_missing'])
   })
 
@@ -46,7 +46,7 @@ describe('the GPUs of one machine', () => {
   it('a free card is preferred to an APU, on one machine and on two, unless only the APU is large enough', () => {
     const apu = amd('apu', { isSystemMemory: true, memoryMib: 98_304, freeMib: 98_304 })
     const one = { gpus: 1, gpu_kind: 'amd' } as const
-    expect(fitDevices(one, [{ ...apu, memoryMib: 1024 }, amd('card')])?.devices).toEqual([amd('card')])
+    expect(chooseGpusForTask(one, [{ ...apu, memoryMib: 1024 }, amd('card')])?.devices).toEqual([amd('card')])
     const machines = [
       candidate('desk', { machine: { ...PLAIN, gpus: [amd('card')] }, runningTasks: 15 }),
       candidate('mini', { machine: { ...PLAIN, gpus: [apu] } }),
@@ -69,7 +69,7 @@ describe('the GPUs of one machine', () => {
 describe('the kind of a new task', () => {
   const mini = machine('mini', 'amd')
   const kindIn = (resources: Resources, ...others: Candidate[]) =>
-    settledKind(needing(resources), [HERE, ...others], OPEN)
+    resolveGpuKind(needing(resources), [HERE, ...others], OPEN)
 
   it('is amd only if no worker has or may have an NVIDIA GPU', () => {
     expect(kindIn({ gpus: 1 }, mini)).toBe('amd')
@@ -86,6 +86,6 @@ describe('the kind of a new task', () => {
   it('is one kind for all machines of a group', () => {
     const group = { ...needing({ gpus: 1, gpu_kind: 'any' }), group: { size: 2 } }
     const nodes = [HERE, mini, machine('both', 'nvidia', 'amd')].map((one) => ({ ...one, joinsGroups: true }))
-    expect(settledKind(group, nodes, OPEN)).toBe('amd')
+    expect(resolveGpuKind(group, nodes, OPEN)).toBe('amd')
   })
 })

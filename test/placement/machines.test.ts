@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Reason, Resources } from '../../src/base/index.ts'
 import { type Candidate, type Device, type PlacementTask, place } from '../../src/placement/index.ts'
-import { canPass } from '../../src/placement/passing.ts'
+import { isTransientReason } from '../../src/placement/passing.ts'
 import { candidate, gpu, HERE, needing, OPEN, PLAIN, task, withGpus } from './support.ts'
 
 function against(attic: Candidate, wanted: PlacementTask): readonly Reason[] | undefined {
@@ -42,7 +42,7 @@ describe('what a machine lacks stands against it', () => {
     const attic = candidate('attic', { machine: { ...PLAIN, gpus: [], gpuProblem: 'gpu_driver_updated' } })
     const wanted = needing({ gpus: 2, min_vram_mib: 20_000, min_driver: '550' })
     expect(against(attic, wanted)).toEqual(['gpu_driver_updated'])
-    expect(canPass('gpu_driver_updated')).toBe(true)
+    expect(isTransientReason('gpu_driver_updated')).toBe(true)
   })
 
   test.each([

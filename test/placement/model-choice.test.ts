@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { nodeId } from '../../src/base/index.ts'
-import { type ModelCandidate, mayAnswer, rankModels } from '../../src/placement/index.ts'
+import { canAnswerSoon, type ModelCandidate, rankModels } from '../../src/placement/index.ts'
 
 type Facts = Partial<ModelCandidate & ModelCandidate['node']>
 const ON = { remoteExecuteEnabled: true, leaseGatingEnabled: true }
@@ -63,7 +63,7 @@ it.each<[Facts, string[], boolean]>([
   [{ status: 'dead' }, ['worker_not_alive'], false],
   [{ status: 'suspect' }, ['worker_suspect'], true],
 ])('a machine with %j has the objections %j', (facts, objections, may) => {
-  expect(rankModels([on('desk', facts)], ON).map((one) => [one.objections, mayAnswer(one)])).toEqual([
+  expect(rankModels([on('desk', facts)], ON).map((one) => [one.objections, canAnswerSoon(one)])).toEqual([
     [objections, may],
   ])
 })

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { Reason } from '../../src/base/index.ts'
 import {
   type Candidate,
-  explain,
+  explainPlacement,
   type PlacementPlan,
   type PlacementPolicy,
   place,
@@ -252,7 +252,7 @@ describe('explain', () => {
   test('gives the decision and one aligned line for each candidate', () => {
     const cabin = candidate('cabin', { status: 'suspect', connected: false })
     const desk = candidate('desk', { runningTasks: 3 })
-    expect(explain(place(task(), [HERE, ATTIC, cabin, desk], OPEN))).toMatchInlineSnapshot(`
+    expect(explainPlacement(place(task(), [HERE, ATTIC, cabin, desk], OPEN))).toMatchInlineSnapshot(`
       "attic (lan): the node is the best one for the task and runs it under a lease
         attic  yes: the node is the best one for the task and runs it under a lease
         cabin  no:  the node did not answer a moment ago, so it gets no new tasks; the node has no connection to the node where the task was submitted
@@ -263,7 +263,7 @@ describe('explain', () => {
 
   test('says why a task was not placed', () => {
     expect(
-      explain(place(task('1', 'attic'), [HERE, candidate('attic', { connected: false })], OPEN)),
+      explainPlacement(place(task('1', 'attic'), [HERE, candidate('attic', { connected: false })], OPEN)),
     ).toMatchInlineSnapshot(`
       "not placed: the node has no connection to the node where the task was submitted
         attic  no:  the node has no connection to the node where the task was submitted

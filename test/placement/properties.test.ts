@@ -5,7 +5,7 @@ import {
   type Candidate,
   choose,
   type Device,
-  explain,
+  explainPlacement,
   type PlacementPolicy,
   type PlacementTask,
   place,
@@ -249,7 +249,7 @@ describe('properties of place', () => {
 
   test('explain names every candidate and no undefined reason', () => {
     checked(({ task, candidates, policy }) => {
-      const text = explain(place(task, candidates, policy))
+      const text = explainPlacement(place(task, candidates, policy))
       for (const { nodeId } of candidates) expect(text).toContain(`  ${nodeId}`)
       expect(text).not.toContain('undefined')
     })

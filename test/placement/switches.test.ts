@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { missingSwitches } from '../../src/placement/index.ts'
+import { explainBlockingSettings } from '../../src/placement/index.ts'
 import { candidate, OPEN } from './support.ts'
 
 const HERE = candidate('desk', { self: true })
@@ -38,7 +38,7 @@ test.each([
     'attic runs no tasks',
   ],
 ] as const)('%s: the switches, the machine and the command are named', (_, task, nodes, policy, words) => {
-  expect(missingSwitches(task, nodes, policy)).toContain(words)
+  expect(explainBlockingSettings(task, nodes, policy)).toContain(words)
 })
 
 test.each([
@@ -51,5 +51,5 @@ test.each([
   ],
   ['another node takes tasks', [HERE, CLOSED, candidate('nas')], OPEN],
 ] as const)('%s: switches are not what is missing', (_, nodes, policy) => {
-  expect(missingSwitches(on(), nodes, policy)).toBeUndefined()
+  expect(explainBlockingSettings(on(), nodes, policy)).toBeUndefined()
 })

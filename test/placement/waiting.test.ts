@@ -1,10 +1,19 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { LIMITS, type Resources } from '../../src/base/index.ts'
-import { type Candidate, placeWaiting, type Share, type Waiting } from '../../src/placement/index.ts'
+import {
+  type Candidate,
+  placeWaiting,
+  type SessionShare,
+  type TaskAwaitingPlacement,
+} from '../../src/placement/index.ts'
 import { candidate, gpu, HERE, needing, OPEN, withGpus } from './support.ts'
 
-const waiting = (id: string, fields: Partial<Waiting> = {}, resources: Resources = {}): Waiting => ({
+const waiting = (
+  id: string,
+  fields: Partial<TaskAwaitingPlacement> = {},
+  resources: Resources = {},
+): TaskAwaitingPlacement => ({
   task: needing(resources, id),
   priority: 128,
   session: '',
@@ -15,9 +24,9 @@ const waiting = (id: string, fields: Partial<Waiting> = {}, resources: Resources
 
 /** `3 attic`, `4 -`: in the order of their turns. */
 function turns(
-  all: readonly Waiting[],
+  all: readonly TaskAwaitingPlacement[],
   nodes: readonly Candidate[],
-  shares: Readonly<Record<string, Share>> = {},
+  shares: Readonly<Record<string, SessionShare>> = {},
 ) {
   const round = placeWaiting(all, [HERE, ...nodes], OPEN, new Map(Object.entries(shares)))
   return round.turns.map(({ waiting: one, choice }) =>
@@ -126,7 +135,7 @@ test('no round gives a GPU to two tasks, and what it decides does not depend on 
 })
 
 describe('a task that needs two machines', () => {
-  const group = (id: string, waitedMs: number): Waiting =>
+  const group = (id: string, waitedMs: number): TaskAwaitingPlacement =>
     waiting(id, { waitedMs, task: { ...needing({}, id), group: { size: 2 } } })
   const free = (name: string): Candidate => withGpus(name, [gpu(name)], { joinsGroups: true })
   const busy = withGpus('desk', [gpu('d', { state: 'leased' })], { joinsGroups: true })

@@ -1,9 +1,13 @@
 import { expect, it } from 'vitest'
-import { type Candidate, machinesToWake, type Sleep } from '../../src/placement/index.ts'
+import { type Candidate, type MachineSleepState, machinesToWake } from '../../src/placement/index.ts'
 import { candidate, gpu, HERE, OPEN, PLAIN, peer, task } from './support.ts'
 
 const machine = { ...PLAIN, gpus: [gpu('one')] }
-const sleeper = (name: string, state: Sleep['state'] = 'asleep', more: Partial<Candidate> = {}): Candidate =>
+const sleeper = (
+  name: string,
+  state: MachineSleepState['state'] = 'asleep',
+  more: Partial<Candidate> = {},
+): Candidate =>
   candidate(name, { status: 'dead', connected: false, sleep: { state, notice: '' }, machine, ...more })
 
 it.each<[string, number, readonly Candidate[], readonly string[]]>([

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { type Reason, WORK_TYPES, type WorkType } from '../../src/base/index.ts'
-import { place, RULES, type Surface, WORK_TYPE_MATRIX } from '../../src/placement/index.ts'
+import { place, type Surface, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from '../../src/placement/index.ts'
 import { candidate, HERE, OPEN, task } from './support.ts'
 
 const TYPES = Object.keys(WORK_TYPES) as WorkType[]
@@ -21,7 +21,7 @@ function verdict(
 describe('the matrix of work types', () => {
   test.each(CELLS)('$workType, $surface: work goes there as the cell says', (cell) => {
     const rule = WORK_TYPE_MATRIX[cell.workType][cell.surface]
-    const { otherwise } = RULES[rule]
+    const { otherwise } = WORK_TYPE_RULES[rule]
     const isOpen = { allowed: true, lease_gated: true, gated: false, pilot: false, out_of_scope: false }[rule]
     expect(verdict(cell)).toEqual([isOpen ? 'populi_remote_lease_hold' : otherwise])
     expect(verdict(cell, { gatesOpen: true })?.[0] === 'populi_remote_lease_hold').toBe(
@@ -39,6 +39,6 @@ describe('the matrix of work types', () => {
 
   test('each rule is that of some cell', () => {
     const used = new Set(TYPES.flatMap((workType) => Object.values(WORK_TYPE_MATRIX[workType])))
-    expect([...used].sort()).toEqual(Object.keys(RULES).sort())
+    expect([...used].sort()).toEqual(Object.keys(WORK_TYPE_RULES).sort())
   })
 })

@@ -1,7 +1,7 @@
 /** Learners, changes of the configuration (thesis chapter 4), lost connections, and servers that lost their store. */
 import { describe, expect, test } from 'vitest'
 import { logIndex, type PeerId, Random } from '../../src/base/index.ts'
-import { type Configuration, members, NO_CONFIGURATION } from '../../src/raft/configuration.ts'
+import { type Configuration, NO_CONFIGURATION, votersAndLearners } from '../../src/raft/configuration.ts'
 import { RAFT_DEFAULTS, RaftCore } from '../../src/raft/index.ts'
 import { hasQuorum } from '../../src/raft/quorum.ts'
 import { Machine, rebuiltLog } from './support/machine.ts'
@@ -95,7 +95,7 @@ describe('changes of the configuration', () => {
       hasQuorum(joint, (id) => peers(...names).includes(id))
     expect(counted('n1', 'n2')).toBe(false)
     expect(counted('n1', 'n2', 'n3')).toBe(true)
-    expect([...members(joint)]).toEqual(peers('n1', 'n2', 'n3', 'n4'))
+    expect([...votersAndLearners(joint)]).toEqual(peers('n1', 'n2', 'n3', 'n4'))
     const machine = server({ voters: ['n1', 'n2', 'n3'], term: 2 })
     const change = server({ voters: ['n2'], term: 2 })
     expect(change.core.status.role).toBe('follower')

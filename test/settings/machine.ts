@@ -5,7 +5,7 @@ import { defineFeature } from '../../src/features/feature.ts'
 import { wakeFeature } from '../../src/features/wake/index.ts'
 import { create } from '../../src/features/wake/node/index.ts'
 import { CONFIRM_AWAKE } from '../../src/features/wake/node/messages.ts'
-import { LINUX, type System } from '../../src/features/wake/node/system.ts'
+import { LINUX_WAKE_SYSTEM, type WakeSystem } from '../../src/features/wake/node/system.ts'
 import type { Host } from '../../src/node/host.ts'
 import { REQUEST, temporaryFolder } from '../node/control/harness.ts'
 import { addNode, captureLog, ENDLESS, startDesk } from './support.ts'
@@ -50,7 +50,7 @@ test('2 nodes: one with `wake.allow` tells of its card, and suspends `wake.sleep
   let nowMs = 0
   let suspendedAtMs: number | undefined
   // This is never undone, so that no late timer can suspend the real machine.
-  Object.assign(LINUX, {
+  Object.assign(LINUX_WAKE_SYSTEM, {
     cards: () => [{ ...CARD, name: 'eth0', isWireless: false, mayWake: true }],
     broadcast: async () => undefined,
     wakeOnLan: async () => 'on',
@@ -59,7 +59,7 @@ test('2 nodes: one with `wake.allow` tells of its card, and suspends `wake.sleep
     suspend: async () => {
       suspendedAtMs = nowMs
     },
-  } satisfies System)
+  } satisfies WakeSystem)
   /** Only this feature gets timers that fire at once and move its clock. */
   const createInFastTime = (host: Host) => {
     const after = (ms: number, run: () => void) =>

@@ -7,7 +7,7 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { createSocksServer } from '../../bootstrap/drill/trip/socks-server.ts'
-import { freePort } from '../../src/net/index.ts'
+import { findFreePort } from '../../src/net/index.ts'
 import { temporaryFolder } from '../node/control/harness.ts'
 import { addNode, listen, start, startDesk, type TestNode, waitForLink } from './support.ts'
 
@@ -18,7 +18,7 @@ const readPeerPort = ({ ready }: TestNode): number =>
 
 test('a node listens at `peer.host`, `peer.port`, `facade.host` and `facade.port`, and tells of `peer.announce`', async () => {
   // Other tests use 127.0.0.1, so the port stays free on these addresses.
-  const port = await freePort()
+  const port = await findFreePort()
   const announced = `/ip4/127.0.0.23/tcp/${port}`
   const desk = await startDesk({
     'peer.host': '127.0.0.21',

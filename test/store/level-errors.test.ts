@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { openError } from '../../src/store/level-errors.ts'
+import { translateLevelOpenError } from '../../src/store/level-errors.ts'
 
 const locked = (reason: string): Error =>
   Object.assign(new Error(`IO error: lock /d/LOCK: ${reason}`), { code: 'LEVEL_LOCKED' })
@@ -11,5 +11,5 @@ test.each([
   ['Operation not supported', 'store.no_locks'],
   ['Function not implemented', 'store.no_locks'],
 ])('a lock that fails with "%s" is %s', (reason, code) => {
-  expect(openError('/d', locked(reason))).toMatchObject({ code })
+  expect(translateLevelOpenError('/d', locked(reason))).toMatchObject({ code })
 })

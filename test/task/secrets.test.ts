@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { namesOnly, secretsToMask } from '../../src/task/secrets.ts'
+import { redactSecretSources, secretsToMask } from '../../src/task/secrets.ts'
 
 function isMasked(name: string, value: string, source: string) {
   // The way of a keeper, and then of an offer.
-  const secrets = namesOnly(namesOnly({ [name]: source }))
+  const secrets = redactSecretSources(redactSecretSources({ [name]: source }))
   return secretsToMask({ command: { argv: ['x'], env: { [name]: value }, secrets } }).length > 0
 }
 

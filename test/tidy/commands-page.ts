@@ -1,16 +1,16 @@
 /** Writes docs/reference/commands.md from the tree of commands. */
 import type { Command, Option } from 'commander'
 import { commandTree, epilogueOf, ownOptions } from '../../bootstrap/release/manual.ts'
-import { commandTexts, groupedCommands, withSubcommands, wordsOf } from '../../src/cli/index.ts'
-import { capital } from '../../src/cli/render/text.ts'
+import { commandTexts, commandWordsOf, groupedCommands, withSubcommands } from '../../src/cli/index.ts'
+import { capitalizeFirst } from '../../src/cli/render/text.ts'
 import { page, table } from './reference-pages.ts'
 
 /** A command that shares fewer options with an earlier one lists them again, which is easier to read than a link. */
 const SHARED_MIN = 4
 
-const nameOf = (command: Command): string => wordsOf(command).join(' ')
+const nameOf = (command: Command): string => commandWordsOf(command).join(' ')
 const linkTo = (command: Command): string =>
-  `[${wordsOf(command).slice(1).join(' ')}](#${wordsOf(command).join('-')})`
+  `[${commandWordsOf(command).slice(1).join(' ')}](#${commandWordsOf(command).join('-')})`
 const rowOf = ({ flags, description }: Option): string[] => [`\`${flags}\``, description]
 
 /** Inside backticks, Markdown would show the entity itself. */
@@ -34,7 +34,7 @@ function commandSection(command: Command, earlier: readonly Command[]): string {
   return [
     `### ${nameOf(command)}`,
     `\`${command.name()} ${command.usage()}\`: ${command.summary()}.`,
-    capital(text?.description ?? ''),
+    capitalizeFirst(text?.description ?? ''),
     rows.length === 0 ? '' : parameterTable(rows),
     model === undefined
       ? ''

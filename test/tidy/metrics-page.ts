@@ -4,16 +4,16 @@ import { nodeId, unixMs } from '../../src/base/index.ts'
 import { dcgmFamilies } from '../../src/features/metrics/node/dcgm-series.ts'
 import { gpuFamilies } from '../../src/features/metrics/node/gpu-series.ts'
 import { meshFamilies, nodeInfo, problemFamilies } from '../../src/features/metrics/node/mesh-series.ts'
-import { exportFamily } from '../../src/features/otel/node/index.ts'
-import { ruleFamilies } from '../../src/features/reactions/node/rule-series.ts'
+import { buildOtlpMetricFamily } from '../../src/features/otel/node/index.ts'
+import { buildRuleMetrics } from '../../src/features/reactions/node/rule-series.ts'
 import type { DriverSample } from '../../src/gpu/index.ts'
 import { EventCounts } from '../../src/node/events/event-counts.ts'
-import type { Family } from '../../src/node/events/metric-family.ts'
+import type { MetricFamily } from '../../src/node/events/metric-family.ts'
 import type { TaskRecord } from '../../src/task/index.ts'
 import { played, ready } from '../node/devices/fake-sample.ts'
 import { page, table } from './reference-pages.ts'
 
-function populiFamilies(): readonly Family[] {
+function populiFamilies(): readonly MetricFamily[] {
   const counts = new EventCounts()
   const ended = { demand: {}, runs: [], createdUnixMs: unixMs(0), finalResults: 1 } as unknown as TaskRecord
   counts.taskChanged(ended, { atUnixMs: unixMs(0), state: 'completed', node: nodeId('attic') })
@@ -32,8 +32,8 @@ function populiFamilies(): readonly Family[] {
       traffic: { rpc: { messagesSent: 0, bytesSent: 0 } },
     }),
     ...problemFamilies([{ code: '', node: undefined, subject: undefined, fault: '', remedy: undefined }]),
-    exportFamily(new Map([['traces', { sent: 1 }]])),
-    ...ruleFamilies({
+    buildOtlpMetricFamily(new Map([['traces', { sent: 1 }]])),
+    ...buildRuleMetrics({
       rules: [{ name: '', when: '', does: '', counts: { fired: 0 } }],
       channels: [{ name: '', type: '', waiting: 0, counts: { sent: 0 } }],
       mutedUntilUnixMs: undefined,
@@ -42,12 +42,12 @@ function populiFamilies(): readonly Family[] {
   ]
 }
 
-function nvidiaFamilies(): readonly Family[] {
+function nvidiaFamilies(): readonly MetricFamily[] {
   const sample = ready([played(0)]) as Extract<DriverSample, { state: 'ready' }>
   return dcgmFamilies(sample, { hostname: '', hostLabel: 'Hostname', lastXidOf: () => 0 })
 }
 
-const labelsOf = ({ samples }: Family): string =>
+const labelsOf = ({ samples }: MetricFamily): string =>
   [...new Set(samples.flatMap(({ labels = {} }) => Object.keys(labels)))]
     .map((name) => `\`${name}\``)
     .join(', ')

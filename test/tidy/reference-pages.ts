@@ -10,7 +10,7 @@ import { FEATURES } from '../../src/features/index.ts'
 import { SECRETS } from '../../src/node/config/secrets.ts'
 import { allSettings } from '../../src/node/config/settings.ts'
 import { REPLACED_VARIABLES } from '../../src/node/config/variables.ts'
-import { RULES, SURFACES, WORK_TYPE_MATRIX } from '../../src/placement/index.ts'
+import { SURFACES, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from '../../src/placement/index.ts'
 import type { allRoles } from '../node/support/declarations.ts'
 import type { TextFile } from './repository.ts'
 
@@ -105,7 +105,7 @@ export function workTypesPage(matrix: typeof WORK_TYPE_MATRIX = WORK_TYPE_MATRIX
     '',
     table(
       ['cell', 'what it means', 'otherwise'],
-      Object.entries(RULES).map(([rule, { means, otherwise }]) => [
+      Object.entries(WORK_TYPE_RULES).map(([rule, { means, otherwise }]) => [
         rule.replaceAll('_', ' '),
         means,
         otherwise === undefined ? '' : `\`${otherwise}\``,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { silentLogger } from '../../src/base/index.ts'
 import { FEATURES } from '../../src/features/index.ts'
-import { tellIdleVariables } from '../../src/node/config/index.ts'
+import { warnAboutUnusedVariables } from '../../src/node/config/index.ts'
 import { repositoryFiles } from './repository.ts'
 
 test('no node warns of a variable that the program itself uses', () => {
@@ -10,6 +10,6 @@ test('no node warns of a variable that the program itself uses', () => {
   expect(names).toContain('POPULI_TASK_ID')
   const told: unknown[] = []
   const logger = { ...silentLogger, warn: (fields: unknown) => told.push(fields) }
-  tellIdleVariables(Object.fromEntries(names.map((name) => [name, '1'])), logger, FEATURES)
+  warnAboutUnusedVariables(Object.fromEntries(names.map((name) => [name, '1'])), logger, FEATURES)
   expect(told).toEqual([])
 })

@@ -1,6 +1,6 @@
 /** CPace against the test vectors of the draft (appendix B.3), and against `pakery-cpace` 0.6.2, an independent implementation in Rust. */
 import { describe, expect, it, test } from 'vitest'
-import { commonKey, shareOf, utf8 } from '../../src/words/cpace.ts'
+import { computeCpaceShare, deriveCpaceKey, utf8 } from '../../src/words/cpace.ts'
 
 const bytes = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, 'hex'))
 const hex = (data: Uint8Array): string => Buffer.from(data).toString('hex')
@@ -27,14 +27,14 @@ const DRAFT = {
 describe('the test vectors of the draft', () => {
   const { common, ya, yb, first, second, key } = DRAFT
   it('both sides send the expected shares', () => {
-    expect(hex(shareOf(common, ya))).toBe(hex(first.share))
-    expect(hex(shareOf(common, yb))).toBe(hex(second.share))
+    expect(hex(computeCpaceShare(common, ya))).toBe(hex(first.share))
+    expect(hex(computeCpaceShare(common, yb))).toBe(hex(second.share))
   })
 
   it('both sides get the expected key', () => {
     const shares = { first, second }
-    expect(hex(commonKey(common.session, { own: ya, other: second.share }, shares))).toBe(key)
-    expect(hex(commonKey(common.session, { own: yb, other: first.share }, shares))).toBe(key)
+    expect(hex(deriveCpaceKey(common.session, { own: ya, other: second.share }, shares))).toBe(key)
+    expect(hex(deriveCpaceKey(common.session, { own: yb, other: first.share }, shares))).toBe(key)
   })
 
   it.each([
@@ -43,7 +43,7 @@ describe('the test vectors of the draft', () => {
     ['the element of the draft with another sign', `d6${'ff'.repeat(31)}`],
     ['too short', '00'.repeat(31)],
   ])('a share that is %s is refused', (_, share) => {
-    expect(() => commonKey(common.session, { own: ya, other: bytes(share) }, { first, second })).toThrow(
+    expect(() => deriveCpaceKey(common.session, { own: ya, other: bytes(share) }, { first, second })).toThrow(
       'malformed share of the words',
     )
   })
@@ -96,12 +96,12 @@ test.each(RECORDED)('another implementation gets the same shares and key for "$w
   const session = bytes(recorded.session)
   const common = { password: recorded.words, channel: utf8('populi-mesh/words/v1'), session }
   const [a, b] = [bytes(recorded.scalars[0]), bytes(recorded.scalars[1])]
-  expect([a, b].map((scalar) => hex(shareOf(common, scalar)))).toEqual(recorded.shares)
+  expect([a, b].map((scalar) => hex(computeCpaceShare(common, scalar)))).toEqual(recorded.shares)
   const [first, second] = [
     { share: bytes(recorded.shares[0]), data: new Uint8Array() },
     { share: bytes(recorded.shares[1]), data: new Uint8Array() },
   ]
   const shares = { first, second }
-  expect(hex(commonKey(session, { own: a, other: second.share }, shares))).toBe(recorded.key)
-  expect(hex(commonKey(session, { own: b, other: first.share }, shares))).toBe(recorded.key)
+  expect(hex(deriveCpaceKey(session, { own: a, other: second.share }, shares))).toBe(recorded.key)
+  expect(hex(deriveCpaceKey(session, { own: b, other: first.share }, shares))).toBe(recorded.key)
 })

@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
-import { readWords, ShownWords, TypedWords } from '../../src/words/index.ts'
+import { readWords, WordExchangeInitiator, WordExchangeResponder } from '../../src/words/index.ts'
 
 const WORDS = readWords('tiger maple canoe')
 const OTHERS = readWords('tiger maple canal')
@@ -10,17 +10,18 @@ const OTHERS = readWords('tiger maple canal')
 let count = 0
 /** Each call gives other bytes. */
 const fresh = (length: number): Uint8Array => new Uint8Array(length).fill(7).fill(++count, 0, 2)
-const typing = (words = WORDS): TypedWords => new TypedWords(words, { session: fresh(16), scalar: fresh(32) })
+const typing = (words = WORDS): WordExchangeInitiator =>
+  new WordExchangeInitiator(words, { session: fresh(16), scalar: fresh(32) })
 
 /** The whole exchange. @returns the keys of both sides. */
-function exchange(shown: ShownWords, typed: TypedWords) {
+function exchange(shown: WordExchangeResponder, typed: WordExchangeInitiator) {
   const { session, share } = typed
   const { proof, sealKey } = typed.confirm(shown.begin({ session, share }, fresh(32)))
   return { typed: sealKey, shown: shown.confirm({ session, share, proof }) }
 }
 
 test('with the same words, both sides get the same key, and another one each time', () => {
-  const shown = new ShownWords(WORDS)
+  const shown = new WordExchangeResponder(WORDS)
   const [one, other] = [exchange(shown, typing()), exchange(shown, typing())]
   expect(one.typed).toEqual(one.shown)
   expect(one.typed).toHaveLength(32)
@@ -31,7 +32,7 @@ test('with the same words, both sides get the same key, and another one each tim
 })
 
 test('after five wrong guesses, the right words are refused as well', () => {
-  const shown = new ShownWords(WORDS)
+  const shown = new WordExchangeResponder(WORDS)
   for (let guess = 1; guess <= LIMITS.wordsGuessesMax; guess += 1) {
     expect(shown.isVoid).toBe(false)
     expect(() => exchange(shown, typing(OTHERS))).toThrow(
@@ -43,7 +44,7 @@ test('after five wrong guesses, the right words are refused as well', () => {
 })
 
 test('exchanges that are begun and never confirmed are guesses as well', () => {
-  const shown = new ShownWords(WORDS)
+  const shown = new WordExchangeResponder(WORDS)
   const begun = Array.from({ length: LIMITS.wordsGuessesMax }, () => typing())
   const answers = begun.map(({ session, share }) => shown.begin({ session, share }, fresh(32)))
   expect(() => shown.begin(typing(), fresh(32))).toThrow(
@@ -57,14 +58,14 @@ test('exchanges that are begun and never confirmed are guesses as well', () => {
 })
 
 test('the fifth exchange still succeeds with the right words', () => {
-  const shown = new ShownWords(WORDS)
+  const shown = new WordExchangeResponder(WORDS)
   for (let guess = 1; guess < LIMITS.wordsGuessesMax; guess += 1) shown.begin(typing(OTHERS), fresh(32))
   const { typed, shown: key } = exchange(shown, typing())
   expect(typed).toEqual(key)
 })
 
 test('a repeated message gets the same answer, and counts once', () => {
-  const shown = new ShownWords(WORDS)
+  const shown = new WordExchangeResponder(WORDS)
   const { session, share } = typing()
   const answers = Array.from({ length: 9 }, () => shown.begin({ session, share }, fresh(32)))
   expect(new Set(answers.map((answer) => answer.join())).size).toBe(1)
@@ -72,12 +73,12 @@ test('a repeated message gets the same answer, and counts once', () => {
 })
 
 test('what was recorded proves nothing in another exchange', () => {
-  const shown = new ShownWords(WORDS)
+  const shown = new WordExchangeResponder(WORDS)
   const typed = typing()
   const { session, share } = typed
   const { proof } = typed.confirm(shown.begin({ session, share }, fresh(32)))
   shown.confirm({ session, share, proof })
-  const later = new ShownWords(WORDS)
+  const later = new WordExchangeResponder(WORDS)
   later.begin({ session, share }, fresh(32))
   expect(() => later.confirm({ session, share, proof })).toThrow(
     expect.objectContaining({ code: 'enrol.words_wrong' }),
@@ -90,7 +91,7 @@ test('what was recorded proves nothing in another exchange', () => {
 })
 
 test('a confirmed exchange still refuses other proofs, which spoil nothing', () => {
-  const shown = new ShownWords(WORDS)
+  const shown = new WordExchangeResponder(WORDS)
   const typed = typing()
   const { session, share } = typed
   const { proof } = typed.confirm(shown.begin({ session, share }, fresh(32)))
@@ -104,7 +105,7 @@ test('a confirmed exchange still refuses other proofs, which spoil nothing', () 
 
 test('a side that only pretends to show the words cannot compute the key', () => {
   const typed = typing()
-  const neighbour = new ShownWords(OTHERS)
+  const neighbour = new WordExchangeResponder(OTHERS)
   const { session, share } = typed
   const { proof } = typed.confirm(neighbour.begin({ session, share }, fresh(32)))
   expect(() => neighbour.confirm({ session, share, proof })).toThrow(
@@ -116,7 +117,7 @@ test('random messages never get a key', () => {
   const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
   fc.assert(
     fc.property(bytes(16), bytes(32), bytes(64), (session, share, proof) => {
-      const shown = new ShownWords(WORDS)
+      const shown = new WordExchangeResponder(WORDS)
       try {
         shown.begin({ session, share }, fresh(32))
       } catch (thrown) {

@@ -36,7 +36,7 @@ export const FILES_HOOKS = {
   ),
   'results home, not deleted': hook(
     'files-work.ts',
-    { class: 'FilesWork', method: 'forget' },
+    { class: 'FilesOperationRunner', method: 'forget' },
     { isBlocking: true, matches: ([what]) => 'execution' in (what as object) },
   ),
 } as const satisfies Record<string, Hook>

@@ -1,7 +1,7 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about tasks of other machines, the history, and keepers. */
-export const ANYWHERE_ERRORS = {
+export const SHARED_TASK_ERRORS = {
   'task.not_found': entry(
     'no task with the id or name {typed} was found{unasked}',
     404,

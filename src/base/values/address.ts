@@ -10,7 +10,7 @@ const isIpv6 = (text: string): boolean => z.ipv6().safeParse(text).success
  * because it always means loopback (RFC 6761).
  */
 export const listenKind: ValueKind<string> = wordKind('an IPv4 or IPv6 address, or localhost', (text) => {
-  const { host, port } = hostAndPort(text)
+  const { host, port } = splitHostPort(text)
   if (port !== undefined)
     return new Refused(`remove :${port}, because ports have the settings peer.port and facade.port`)
   if (host.toLowerCase() === 'localhost') return '127.0.0.1'
@@ -26,7 +26,7 @@ export const isLoopback = (address: string): boolean => /^(127\.|::1$|::ffff:127
 export const isWildcard = (address: string): boolean => address === '0.0.0.0' || address === '::'
 
 /** Splits an address. `host` has no brackets and no final dot. */
-export function hostAndPort(text: string): { readonly host: string; readonly port: string | undefined } {
+export function splitHostPort(text: string): { readonly host: string; readonly port: string | undefined } {
   const [, inBrackets, name, port] = /^(?:\[([^\]]*)\]|([^:]*))(?::(\d{1,5}))?$/.exec(text) ?? []
   return { host: (inBrackets ?? name ?? text).replace(/(?<=[a-z])\.$/i, ''), port }
 }

@@ -1,4 +1,4 @@
-import { nearest } from './nearest.ts'
+import { findClosestWord } from './nearest.ts'
 import { Refused, type ValueKind, wordKind } from './value.ts'
 
 /** One of `words`, ignoring case. If several words differ only in case, the exact match wins. */
@@ -7,7 +7,7 @@ export function choiceKind<Word extends string>(words: readonly Word[]): ValueKi
     const typed = text.toLowerCase()
     const chosen = words.find((word) => word === text) ?? words.find((word) => word.toLowerCase() === typed)
     if (chosen !== undefined) return chosen
-    const meant = nearest(typed, words)
+    const meant = findClosestWord(typed, words)
     return new Refused(meant === undefined ? undefined : `did you mean ${meant}?`)
   })
 }

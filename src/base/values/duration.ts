@@ -1,5 +1,5 @@
 /** Reads and prints durations. */
-import { decimalOf } from './number.ts'
+import { parseDecimal } from './number.ts'
 import { Refused, type ValueKind, wordKind } from './value.ts'
 
 const SECOND_MS = 1000
@@ -34,7 +34,9 @@ export function durationKind({
   takesClock = true,
 }: DurationBounds): ValueKind<number> {
   const range =
-    minMs <= 1 ? `at most ${durationText(maxMs)}` : `from ${durationText(minMs)} to ${durationText(maxMs)}`
+    minMs <= 1
+      ? `at most ${formatDuration(maxMs)}`
+      : `from ${formatDuration(minMs)} to ${formatDuration(maxMs)}`
   const forms = takesMs
     ? 'a duration such as 90s or 1h30m, or milliseconds'
     : 'a duration such as 90s or 1h30m'
@@ -44,8 +46,8 @@ export function durationKind({
         ? Number(text)
         : ((takesClock ? clockSpanOf(text) : undefined) ?? spanOf(text))
     if (ms instanceof Refused) return ms
-    if (ms > maxMs) return new Refused(`${durationText(ms)} is too long`)
-    return ms >= minMs ? ms : new Refused(`${durationText(ms)} is too short`)
+    if (ms > maxMs) return new Refused(`${formatDuration(ms)} is too long`)
+    return ms >= minMs ? ms : new Refused(`${formatDuration(ms)} is too short`)
   })
 }
 
@@ -72,7 +74,7 @@ function spanOf(text: string): number | Refused {
   for (const part of text.split(/(?<=\p{L}) ?(?:,|and)? ?(?=\d)/u)) {
     const [, digits = '', name = ''] = /^([\d.,]+) ?(\p{L}+)$/u.exec(part) ?? []
     if (name === 'M') return new Refused('M could mean minutes or months; write min for minutes')
-    const count = decimalOf(digits)
+    const count = parseDecimal(digits)
     if (count instanceof Refused) return count
     const unitMs = UNITS.find(([, names]) => names.test(name.toLowerCase()))?.[0]
     if (unitMs === undefined) return new Refused(`${name} is not one of the units ms, s, m, h, d and w`)
@@ -92,7 +94,7 @@ const SHOWN = [
 ] as const
 
 /** Prints a duration in its two largest units: `400 ms`, `3 min 5 s`, `2 d 3 h`. `durationKind` can read the result. */
-export function durationText(ms: number): string {
+export function formatDuration(ms: number): string {
   if (ms < SECOND_MS) return `${Math.max(0, Math.floor(ms))} ms`
   const first = SHOWN.findIndex(([, size]) => ms >= size)
   let rest = ms
@@ -106,5 +108,5 @@ export function durationText(ms: number): string {
 }
 
 /** A duration for a setting whose name ends in `Ms`, so a bare number means milliseconds. */
-export const spanKind = (minMs: number, maxMs: number): ValueKind<number> =>
+export const durationMsKind = (minMs: number, maxMs: number): ValueKind<number> =>
   durationKind({ minMs, maxMs, takesMs: true })

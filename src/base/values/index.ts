@@ -1,35 +1,35 @@
 /** base/values: one reader for each kind of value that people write. */
-export { hostAndPort, isLoopback, isWildcard, listenKind } from './address.ts'
+export { isLoopback, isWildcard, listenKind, splitHostPort } from './address.ts'
 export { choiceKind } from './choice.ts'
-export { durationKind, durationText, spanKind } from './duration.ts'
+export { durationKind, durationMsKind, formatDuration } from './duration.ts'
 export { labelsKind, nameKind } from './labels.ts'
-export { listKind, namedLines } from './list.ts'
-export { nameAmong } from './name.ts'
-export { nearest } from './nearest.ts'
-export { decimalKind, wholeKind } from './number.ts'
+export { listKind, parseNameValueLines } from './list.ts'
+export { findMatchingName } from './name.ts'
+export { findClosestWord } from './nearest.ts'
+export { decimalKind, integerKind } from './number.ts'
 export {
+  expandNamedPath,
   PATH_VARIABLE_PREFIX,
   pathNameIn,
   pathNameKind,
   pathNamesKind,
   pathVariable,
-  withPath,
 } from './path-names.ts'
-export { hasPlaceholder, withPlaceholders } from './placeholders.ts'
+export { expandPlaceholders, hasPlaceholder } from './placeholders.ts'
 export {
-  numbersOf,
+  addToRanges,
+  collapseToRanges,
+  expandRanges,
+  formatRanges,
   type Ranges,
   rangesKind,
-  rangesOf,
-  rangesText,
   sizeOfRanges,
-  withNumber,
 } from './ranges.ts'
 export {
-  olderNumber,
-  olderOff,
-  olderText,
-  olderTrimmedNumber,
+  parseLegacyNumber,
+  parseLegacyOff,
+  parseLegacyText,
+  parseLegacyTrimmedNumber,
   type Setting,
   type Settings,
   type SettingsOwner,
@@ -38,15 +38,15 @@ export {
 } from './setting.ts'
 export { sizeKind } from './size.ts'
 export { switchKind } from './switch.ts'
-export { datedTimeKind, localIsoText, momentText, timeKind } from './time.ts'
+export { datedTimeKind, formatLocalIso, formatLocalTime, timeKind } from './time.ts'
 export {
-  acceptedBy,
+  describeAcceptedValues,
   eitherKind,
+  formatValueForError,
   mapKind,
+  parseValueOrThrow,
   Refused,
-  shownText,
   textKind,
   type ValueKind,
-  valueFrom,
   wordKind,
 } from './value.ts'

@@ -1,4 +1,4 @@
-import { Refused, shownText, textOf, unquoted, type ValueKind } from './value.ts'
+import { formatValueForError, Refused, scalarToText, unquoted, type ValueKind } from './value.ts'
 
 /** Up to `max` values of one kind. Text is split at commas and line breaks, and with `splitsAtSpaces` also at spaces. An array is used as it is. */
 export function listKind<Item>(
@@ -9,13 +9,14 @@ export function listKind<Item>(
   return {
     accepts: list.accepts,
     read: (given) => {
-      const parts = Array.isArray(given) ? given : partsOf(textOf(given), separator)
+      const parts = Array.isArray(given) ? given : partsOf(scalarToText(given), separator)
       if (parts instanceof Refused) return parts
       if (parts.length > list.max) return new Refused(`the list has ${parts.length} values`)
       const items: Item[] = []
       for (const part of parts) {
         const value = item.read(part)
-        if (value instanceof Refused) return new Refused(value.why ?? `"${shownText(part)}" is not valid`)
+        if (value instanceof Refused)
+          return new Refused(value.why ?? `"${formatValueForError(part)}" is not valid`)
         items.push(value)
       }
       return items
@@ -33,7 +34,7 @@ function partsOf(text: string | undefined, separator: RegExp): readonly string[]
   return parts.some((part) => /^"[^"]*$/.test(part)) ? new Refused('a value cannot contain a comma') : parts
 }
 
-export const namedLines = (text: string): readonly (readonly [string, string | undefined])[] =>
+export const parseNameValueLines = (text: string): readonly (readonly [string, string | undefined])[] =>
   text
     .split(/\r?\n/)
     .filter((line) => line.trim() !== '')

@@ -1,5 +1,5 @@
 /** The word that is closest to a misspelt one; `undefined` when none is close. Case and separators are ignored. */
-export function nearest(typed: string, words: Iterable<string>): string | undefined {
+export function findClosestWord(typed: string, words: Iterable<string>): string | undefined {
   const wanted = folded(typed)
   // With this bound, `atic2` matches attic, and `nas` does not match wan.
   let least = Math.min(3, Math.round(wanted.length * 0.4)) + 1

@@ -28,7 +28,7 @@ const REFERENCE = /^([\w.-]+=)?@([\w-]+)(?=$|[/:])/
 /** The name that an argument would refer to, if its task had asked for that path. */
 export const pathNameIn = (word: string): string | undefined => REFERENCE.exec(word)?.[2]
 
-export function withPath(word: string, paths: ReadonlyMap<string, string>): string {
+export function expandNamedPath(word: string, paths: ReadonlyMap<string, string>): string {
   return word.replace(REFERENCE, (whole, option: string | undefined, name: string) =>
     paths.has(name) ? `${option ?? ''}${paths.get(name)}` : whole,
   )

@@ -7,7 +7,7 @@ const withoutExtension = (path: string): string => path.replace(/\.[^./]*$/, '')
 
 export const hasPlaceholder = (word: string): boolean => word.search(PLACEHOLDER) >= 0
 
-export function withPlaceholders(word: string, line: string, index: number): string {
+export function expandPlaceholders(word: string, line: string, index: number): string {
   const values: Readonly<Record<string, string>> = {
     '.': withoutExtension(line),
     '/': lastName(line),

@@ -6,10 +6,10 @@ export type Ranges = readonly (readonly [first: number, last: number])[]
 export const sizeOfRanges = (ranges: Ranges): number =>
   ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0)
 
-export const numbersOf = (ranges: Ranges): readonly number[] =>
+export const expandRanges = (ranges: Ranges): readonly number[] =>
   ranges.flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, at) => first + at))
 
-export function rangesOf(numbers: readonly number[]): Ranges {
+export function collapseToRanges(numbers: readonly number[]): Ranges {
   const ranges: [number, number][] = []
   for (const number of numbers.toSorted((a, b) => a - b)) {
     const open = ranges.at(-1)
@@ -20,7 +20,7 @@ export function rangesOf(numbers: readonly number[]): Ranges {
 }
 
 /** @param number must not be in the ranges yet. The search starts from the last range. */
-export function withNumber(ranges: Ranges, number: number): Ranges {
+export function addToRanges(ranges: Ranges, number: number): Ranges {
   const at = ranges.findLastIndex(([first]) => first < number)
   const [before, after] = [ranges[at], ranges[at + 1]]
   const joinsBefore = before?.[1] === number - 1
@@ -30,8 +30,8 @@ export function withNumber(ranges: Ranges, number: number): Ranges {
 }
 
 /** Such as `3,7-9`. */
-export const rangesText = (numbers: readonly number[]): string =>
-  rangesOf(numbers)
+export const formatRanges = (numbers: readonly number[]): string =>
+  collapseToRanges(numbers)
     .map(([first, last]) => (first === last ? first : `${first}-${last}`))
     .join(',')
 
@@ -52,7 +52,7 @@ export function rangesKind(sizeMax: number): ValueKind<Ranges> {
     }
     const size = given.reduce((sum, { count }) => sum + count, 0)
     if (size > sizeMax) return new Refused(`these are ${size}`)
-    return rangesOf(
+    return collapseToRanges(
       given.flatMap(({ first, step, count }) => Array.from({ length: count }, (_, at) => first + at * step)),
     )
   })

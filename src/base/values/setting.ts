@@ -38,13 +38,13 @@ export interface SettingsOwner {
 export const setting = <Value>(definition: Setting<Value>): Setting<Value> => definition
 
 /** The digits of a number below 2⁶⁴, without spaces around them. */
-export const olderNumber = (raw: string): string | undefined =>
+export const parseLegacyNumber = (raw: string): string | undefined =>
   /^\+?\d+$/.test(raw) && BigInt(raw) < 2n ** 64n ? raw : undefined
 
-export const olderTrimmedNumber = (raw: string): string | undefined => olderNumber(raw.trim())
+export const parseLegacyTrimmedNumber = (raw: string): string | undefined => parseLegacyNumber(raw.trim())
 
-export const olderText = (raw: string): string => raw
+export const parseLegacyText = (raw: string): string => raw
 
 /** The legacy server had other defaults for some switches, so only an explicit 0 or false in their variables counts. */
-export const olderOff = (raw: string): string | undefined =>
+export const parseLegacyOff = (raw: string): string | undefined =>
   /^(0|false)$/i.test(raw.trim()) ? 'off' : undefined

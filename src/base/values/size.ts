@@ -2,7 +2,7 @@
  * Reads amounts of memory and data. The units are those of `du`, `truncate` and `dd`: `GB` is 1000³ bytes, `GiB` and `G` are 1024³. So `24GB` matches
  * a graphics card that is sold with 24 GB. Its driver reports 24564 MiB, which is less than 24 GiB.
  */
-import { decimalOf } from './number.ts'
+import { parseDecimal } from './number.ts'
 import { Refused, type ValueKind, wordKind } from './value.ts'
 
 const POWERS = ['', 'k', 'm', 'g', 't'] as const
@@ -34,7 +34,7 @@ export function sizeKind({
 
 function unitsOf(text: string, unitBytes: number): number | Refused {
   const [, digits = '', unit = ''] = /^([\d.,]+) ?(\p{L}*)$/u.exec(text) ?? []
-  const count = decimalOf(digits)
+  const count = parseDecimal(digits)
   if (count instanceof Refused) return count
   if (unit === '') return new Refused(`write ${text}MiB or ${text}GiB`)
   const bytes = bytesOf(unit.toLowerCase())

@@ -1,8 +1,8 @@
 // biome-ignore-all lint/style/noRestrictedGlobals: days, months and the zone of this machine; the current time is handed in.
 /** Reads points in time. A time without a zone is in the time zone of this machine. */
 import { LIMITS } from '../limits.ts'
-import { durationText } from './duration.ts'
-import { wholeKind } from './number.ts'
+import { formatDuration } from './duration.ts'
+import { integerKind } from './number.ts'
 import { eitherKind, Refused, type ValueKind, wordKind } from './value.ts'
 
 const MINUTE_MS = 60_000
@@ -29,27 +29,27 @@ export function timeKind(bounds: TimeBounds): ValueKind<number> {
     if (unixMs instanceof Refused || bounds.in === undefined || now === undefined) return unixMs
     const aheadMs = unixMs - now
     if (aheadMs > 0 === (bounds.in === 'future')) return unixMs
-    const span = durationText(Math.abs(aheadMs))
+    const span = formatDuration(Math.abs(aheadMs))
     return new Refused(
-      `${momentText(unixMs)} ${aheadMs > 0 ? `is ${span} in the future` : `was ${span} ago`}`,
+      `${formatLocalTime(unixMs)} ${aheadMs > 0 ? `is ${span} in the future` : `was ${span} ago`}`,
     )
   })
 }
 
 /** Also accepts a number, which means milliseconds since 1970. */
 export const datedTimeKind: ValueKind<number> = eitherKind(
-  wholeKind(0, LIMITS.orderTimeUnixMsMax, 'milliseconds since 1970'),
+  integerKind(0, LIMITS.orderTimeUnixMsMax, 'milliseconds since 1970'),
   timeKind({}),
 )
 
 /** Prints a time in the zone of this machine, such as `2026-11-22 09:00 +01:00` or `2026-11-22 08:00 UTC`. `timeKind` can read the result. */
-export function momentText(unixMs: number): string {
-  const [, date, clock, zone] = /^(.*)T(\d+:\d+).*?([Z+-].*)$/.exec(localIsoText(unixMs)) ?? []
+export function formatLocalTime(unixMs: number): string {
+  const [, date, clock, zone] = /^(.*)T(\d+:\d+).*?([Z+-].*)$/.exec(formatLocalIso(unixMs)) ?? []
   return `${date} ${clock} ${zone === 'Z' ? 'UTC' : zone}`
 }
 
 /** ISO 8601 with milliseconds, in the zone of this machine. */
-export function localIsoText(unixMs: number): string {
+export function formatLocalIso(unixMs: number): string {
   const minutes = Math.round(zoneOfMachine(unixMs))
   return new Date(unixMs + minutes * MINUTE_MS)
     .toISOString()

@@ -23,13 +23,13 @@ export class Refused {
   }
 }
 
-/** A kind whose values are single words or numbers. `read` gets the text in its `plainText` form. */
+/** A kind whose values are single words or numbers. `read` gets the text in its `normalizeInputText` form. */
 export function wordKind<Value>(accepts: string, read: (text: string) => Value | Refused): ValueKind<Value> {
   return {
     accepts,
     read: (given) => {
-      const text = textOf(given)
-      return text === undefined ? notOneValue(given) : read(plainText(text))
+      const text = scalarToText(given)
+      return text === undefined ? notOneValue(given) : read(normalizeInputText(text))
     },
   }
 }
@@ -39,7 +39,7 @@ export function textKind(accepts: string, charsMax = Number.MAX_SAFE_INTEGER): V
   return {
     accepts,
     read: (given) => {
-      const text = textOf(given)?.trim()
+      const text = scalarToText(given)?.trim()
       if (text === undefined) return notOneValue(given)
       if (text.length > charsMax) return new Refused(`"${text.slice(0, 12)}…" has ${text.length} characters`)
       return text.length >= 1 ? text : new Refused()
@@ -48,7 +48,7 @@ export function textKind(accepts: string, charsMax = Number.MAX_SAFE_INTEGER): V
 }
 
 /** A single value as text; `undefined` for a list or an object. */
-export function textOf(given: unknown): string | undefined {
+export function scalarToText(given: unknown): string | undefined {
   // Dates and URLs have this method.
   if (
     typeof given === 'object' &&
@@ -93,23 +93,27 @@ export function eitherKind<First, Second>(
 }
 
 /** Reads the value of `field`. @throws CodedError `input.invalid` */
-export function valueFrom<Value>(kind: ValueKind<Value>, field: string, given: unknown): Value {
+export function parseValueOrThrow<Value>(kind: ValueKind<Value>, field: string, given: unknown): Value {
   const value = kind.read(given)
   if (!(value instanceof Refused)) return value
-  throw new CodedError('input.invalid', { field, got: shownText(given), accepts: acceptedBy(kind, value) })
+  throw new CodedError('input.invalid', {
+    field,
+    got: formatValueForError(given),
+    accepts: describeAcceptedValues(kind, value),
+  })
 }
 
 /** Describes the accepted values, followed by the reason for the refusal. */
-export function acceptedBy({ accepts }: ValueKind<unknown>, { why }: Refused): string {
+export function describeAcceptedValues({ accepts }: ValueKind<unknown>, { why }: Refused): string {
   return why === undefined ? accepts : `${accepts} (${why})`
 }
 
 /** This much of a value is enough to recognise it. */
 const SHOWN_CHARS_MAX = 200
 
-export function shownText(given: unknown): string {
-  if (Array.isArray(given)) return cut(given.map(shownText).join(', '))
-  return cut(textOf(given) ?? Object.prototype.toString.call(given).replace('[object Object]', '{…}'))
+export function formatValueForError(given: unknown): string {
+  if (Array.isArray(given)) return cut(given.map(formatValueForError).join(', '))
+  return cut(scalarToText(given) ?? Object.prototype.toString.call(given).replace('[object Object]', '{…}'))
 }
 
 function cut(text: string): string {
@@ -122,7 +126,7 @@ const QUOTED = /^(?:"([^"]*)"|'([^']*)'|`([^`]*)`|[“„”]([^“„”]*)[“
  * Normalizes differences that the user cannot see. Pasted text can contain full-width letters, non-breaking spaces, invisible characters
  * and quotes. `docker --env-file` also leaves quotes in the values of variables.
  */
-export function plainText(text: string): string {
+export function normalizeInputText(text: string): string {
   const visible = text.normalize('NFKC').replace(/\p{Cf}/gu, '')
   // A final dot usually belongs to the sentence from which the value was copied.
   return unquoted(visible.replace(/\s+/g, ' '))

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { moment } from '../render/time.ts'
-import { addPeriodOptions, type Period, queryOf } from './events.ts'
+import { addPeriodOptions, buildEventQuery, type Period } from './events.ts'
 
 interface Entry {
   readonly atUnixMs: number
@@ -21,7 +21,7 @@ export function addAudit(cli: Cli, program: Command): void {
       'Each line is one change, the oldest first. The outcome is "done" or the code of an error. To follow new changes, use `populi events --follow --kind control`.',
     examples: ['populi audit', 'populi audit --since 7d --json'],
     run: async (period) => {
-      const events = await cli.client.events(queryOf(cli, { ...period, kind: ['control'] }))
+      const events = await cli.client.events(buildEventQuery(cli, { ...period, kind: ['control'] }))
       const entries = events.map(({ atUnixMs, reason, detail: { who, action, subject } }) => ({
         atUnixMs,
         who: `${who}`,

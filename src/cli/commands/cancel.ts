@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
 import { reportError } from '../errors.ts'
-import { taskValues } from '../help/command-text.ts'
-import { refuseOlderNode } from '../older-node.ts'
-import { homeRemarks } from '../render/files.ts'
-import { endText } from '../render/task.ts'
+import { completeTaskIds } from '../help/command-text.ts'
+import { checkNodeSupportsOptions } from '../older-node.ts'
+import { formatDownloadRemarks } from '../render/files.ts'
+import { formatTaskEndSentence } from '../render/task.ts'
 
 function idsIn(args: readonly string[]): readonly string[] | undefined {
   const ids = args.filter((word) => /^\d+$/.test(word))
@@ -16,12 +16,12 @@ export function addCancel(cli: Cli, program: Command): void {
     group: 'run',
     summary: 'cancel tasks and wait until they have ended',
     guessedAs: { kill: (args) => idsIn(args) ?? ['ID'], stop: idsIn },
-    values: { id: taskValues(({ endedUnixMs }) => endedUnixMs === undefined) },
+    values: { id: completeTaskIds(({ endedUnixMs }) => endedUnixMs === undefined) },
     description:
       'Several tasks are cancelled at the same time. If a task is bound to a node that is out of reach, the cancel is recorded for later and the command exits with 5. Any other task on such a node counts as ended when its lease expires. Ctrl-C ends the waiting, but the tasks are still cancelled. With --json, each task is one line.',
     examples: ['populi cancel 4711', 'populi cancel 4711 4712'],
     run: async ({ force }, ids) => {
-      await refuseOlderNode(cli, { '--force': force }, '0.3')
+      await checkNodeSupportsOptions(cli, { '--force': force }, '0.3')
       const codes = await Promise.all(ids.map((id) => cancel(cli, id, force === true)))
       cli.exitCode = codes.find((code) => code !== 0) ?? 0
     },
@@ -37,11 +37,11 @@ export function addCancel(cli: Cli, program: Command): void {
 async function cancel(cli: Cli, id: string, force: boolean): Promise<number> {
   try {
     const ended = await cli.client.cancel(await cli.task(id, true), force ? { force } : undefined)
-    await cli.answer(ended, (task) => endText(task))
+    await cli.answer(ended, (task) => formatTaskEndSentence(task))
     // Fetch the task again, because the node decides what happens to result files only after the task has ended.
     const settled =
       ended.folder && !cli.json ? await cli.client.task(ended.taskId).catch(() => ended) : undefined
-    for (const remark of settled ? homeRemarks(settled) : []) await cli.say(`populi: ${remark}\n`)
+    for (const remark of settled ? formatDownloadRemarks(settled) : []) await cli.say(`populi: ${remark}\n`)
     return 0
   } catch (thrown) {
     return await reportError(thrown, cli, 'populi cancel')

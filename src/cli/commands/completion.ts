@@ -58,7 +58,7 @@ export function addCompletion(cli: Cli, program: Command): void {
       cli.answer({ script: COMPLETION_SCRIPTS[shellOf(shell)] }, ({ script }) => script),
   }).argument('<shell>', 'bash, zsh or fish', shellOf)
   program.command('__complete <line>', { hidden: true }).action(async (line: string) => {
-    const { candidates } = await import('../help/candidates.ts')
-    await cli.io.stdout.write(await candidates(cli, program, line))
+    const { listCompletions } = await import('../help/candidates.ts')
+    await cli.io.stdout.write(await listCompletions(cli, program, line))
   })
 }

@@ -33,7 +33,7 @@ export function addEvents(cli: Cli, program: Command): void {
       'Each event is one line with its time (UTC), its type, the node that it is about, a description, the reason and details. With --json, each event is one object per line. --follow prints new events until the node stops or you press Ctrl-C. docs/reference/events.md lists all types.',
     examples: ['populi events --since 10m', 'populi events --follow --kind member --kind authority --json'],
     run: async (options) => {
-      const query = queryOf(cli, options)
+      const query = buildEventQuery(cli, options)
       if (options.follow === true)
         await cli.client.followEvents(query, (notice) => tell(cli, notice), cli.untilEnd)
       else await tellAll(cli, query)
@@ -59,7 +59,7 @@ export function addPeriodOptions(cli: Cli, command: Command, things: string, oth
     )
 }
 
-export function queryOf(cli: Cli, { follow, kind, node, since, limit }: EventsOptions): EventQuery {
+export function buildEventQuery(cli: Cli, { follow, kind, node, since, limit }: EventsOptions): EventQuery {
   const sinceUnixMs: UnixMs | undefined = since === undefined ? undefined : unixMs(cli.io.now() - since)
   const usual = follow === true ? LISTED_BEFORE_FOLLOWING : LISTED
   return {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { refuseForOlderNode } from '../older-node.ts'
+import { checkNodeSupportsRequest } from '../older-node.ts'
 import { refuseGroup } from '../render/task.ts'
 import { addTaskFlags } from '../task-request.ts'
 import { runOnTerminal } from '../terminal-session.ts'
@@ -22,7 +22,7 @@ export function addExec(cli: Cli, program: Command): void {
     examples: ['populi exec 4711 -- nvidia-smi', 'populi exec -t 4711 -- bash'],
     run: async ({ tty, ...options }, [id = '', ...words]) => {
       const variables = await variablesOf(cli.io, options)
-      await refuseForOlderNode(cli, variables)
+      await checkNodeSupportsRequest(cli, variables)
       // Commander keeps `--` in the arguments when a positional argument precedes it.
       const argv = words[0] === '--' ? words.slice(1) : words
       const task = await cli.client.task(await cli.task(id))

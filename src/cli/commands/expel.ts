@@ -3,8 +3,8 @@ import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
 import type { ExpulsionPlanView, ExpulsionView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { votesOutcome, votesPlan } from '../render/takeover.ts'
-import { listed, printable } from '../render/text.ts'
+import { describeTakeoverOutcome, describeTakeoverPlan } from '../render/takeover.ts'
+import { joinWithAnd, printable } from '../render/text.ts'
 import { ago, duration } from '../render/time.ts'
 
 export function addExpel(cli: Cli, program: Command): void {
@@ -24,13 +24,13 @@ export function addExpel(cli: Cli, program: Command): void {
           accepts: 'another machine than this one; `populi leave` takes this one out of the mesh',
         })
       const machines = plan.machines.map(({ node }) => node)
-      const names = listed(machines)
+      const names = joinWithAnd(machines)
       const ends = await Promise.all(
         cli.features.flatMap((feature) => feature.endsWith?.(cli, machines) ?? []),
       )
       const endsText = ends.map(({ text }) => text).join('')
       const text = planText(plan, cli.io.now()) + endsText
-      if (!yes && !(await isAgreed(cli, text, `Expel ${names} for good?`, names))) return
+      if (!yes && !(await confirmWithUser(cli, text, `Expel ${names} for good?`, names))) return
       const outcome = await cli.client.expel({ nodes })
       const answer: object = Object.assign({}, outcome, ...ends.map(({ fields }) => fields))
       await cli.answer(answer, () => outcomeText(outcome, cli.io.now()) + endsText)
@@ -40,28 +40,34 @@ export function addExpel(cli: Cli, program: Command): void {
     .option('--yes', 'do not ask')
 }
 
-export const canAsk = ({ json, io }: Cli): boolean => !json && io.isStdinTerminal && io.stderr.isTerminal
+export const canPromptUser = ({ json, io }: Cli): boolean =>
+  !json && io.isStdinTerminal && io.stderr.isTerminal
 
 /**
  * Asks the person at the terminal. @returns whether the command may go on.
  * @throws CodedError `input.invalid` without a terminal
  */
-export async function isAgreed(cli: Cli, text: string, question: string, about: string): Promise<boolean> {
-  if (!canAsk(cli))
+export async function confirmWithUser(
+  cli: Cli,
+  text: string,
+  question: string,
+  about: string,
+): Promise<boolean> {
+  if (!canPromptUser(cli))
     throw new CodedError('input.invalid', {
       field: 'call without a terminal for',
       got: about,
       accepts: '--yes as well, because this cannot be taken back',
     })
   // Imported lazily, because these modules would slow down the start of every command.
-  const [{ yesOrNo }, { Terminal }] = await Promise.all([
+  const [{ askYesOrNo }, { Terminal }] = await Promise.all([
     import('../setup/questions.ts'),
     import('../setup/terminal.ts'),
   ])
   const person = new Terminal(cli, 'the command')
   try {
     await person.tell(text)
-    if (await yesOrNo(person, question, false)) return true
+    if (await askYesOrNo(person, question, false)) return true
     await person.tell('Nothing was changed.\n')
     cli.exitCode = 1
     return false
@@ -78,14 +84,14 @@ function planText({ machines, newcomers, returning, ...votes }: ExpulsionPlanVie
   return lines([
     ...machines.map(machineText),
     recent.length > 0 &&
-      `These machines joined in the last days: ${listed(recent)}. If one of them is not yours, expel it as well.`,
+      `These machines joined in the last days: ${joinWithAnd(recent)}. If one of them is not yours, expel it as well.`,
     returning.length > 0 &&
       returningText(
         returning,
         'will belong',
         machines.map(({ node }) => node),
       ),
-    votesPlan(
+    describeTakeoverPlan(
       votes,
       machines.map(({ node }) => node),
       now,
@@ -106,38 +112,38 @@ function machineText(machine: ExpulsionPlanView['machines'][number]): string {
     lastSeenAgoMs === undefined
       ? 'This machine has not seen it since it started.'
       : `It was last seen ${lastSeenAgoMs < 1000 ? 'just now' : ago(lastSeenAgoMs)}${where}.`
-  return `${node} can ${listed(powers)}. ${seen}`
+  return `${node} can ${joinWithAnd(powers)}. ${seen}`
 }
 
 function outcomeText(outcome: ExpulsionView, now: number): string {
   const { expelled, confirmed, silent, outdated, tasks, invites, leasesEndInMs, orders, returning } = outcome
-  const names = listed(expelled)
+  const names = joinWithAnd(expelled)
   return lines([
-    `${names} ${are(expelled)} out.${confirmed.length === 0 ? '' : ` ${listed(confirmed)} confirmed it.`}`,
+    `${names} ${are(expelled)} out.${confirmed.length === 0 ? '' : ` ${joinWithAnd(confirmed)} confirmed it.`}`,
     silent.length > 0 &&
-      `${listed(silent)} did not answer. A machine that was off hears of it when it meets one that knows it.`,
+      `${joinWithAnd(silent)} did not answer. A machine that was off hears of it when it meets one that knows it.`,
     outdated.length > 0 &&
-      `Update populi on ${listed(outdated)}: the version there gives ${names} no tasks, but still talks to ${expelled.length === 1 ? 'it' : 'them'}.`,
+      `Update populi on ${joinWithAnd(outdated)}: the version there gives ${names} no tasks, but still talks to ${expelled.length === 1 ? 'it' : 'them'}.`,
     tasks > 0 && `Tasks of ${names} that were running on this machine and end now: ${tasks}.`,
     invites > 0 && `Open invites that are void: ${invites}.`,
     leasesEndInMs > 0 &&
       `Tasks that ran on ${names} can run elsewhere in ${duration(Math.ceil(leasesEndInMs / 1000) * 1000)} at the latest.`,
     orders.length > 0 &&
-      `Orders of ${names} that do not count any more: ${listed(orders.map(({ node, field }) => `${field} of ${node}`))}.`,
+      `Orders of ${names} that do not count any more: ${joinWithAnd(orders.map(({ node, field }) => `${field} of ${node}`))}.`,
     returning.length > 0 && returningText(returning, 'belong', expelled),
     repeatText(outcome),
-    votesOutcome(outcome, expelled, now),
+    describeTakeoverOutcome(outcome, expelled, now),
     `Left for you: remove ${names} from your overlay network, such as Tailscale. Change VOX_MESH_TOKEN if you use it, and the passwords and SSH keys that ${names} may know.`,
   ])
 }
 
 function repeatText({ isHeard, repeatOn, expelled }: ExpulsionView): string | false {
   if (isHeard) return false
-  const names = listed(expelled)
+  const names = joinWithAnd(expelled)
   return `If ${names} had expelled this machine before, the others do not listen to it. Then run \`populi expel ${expelled.join(' ')}\` on ${repeatOn ?? 'each of your other machines'}, too.`
 }
 
 const returningText = (returning: readonly string[], verb: string, expelled: readonly string[]): string =>
-  `${listed(returning)} ${verb} to the mesh again, because only ${listed(expelled)} had expelled ${returning.length === 1 ? 'it' : 'them'}. To keep ${returning.length === 1 ? 'it' : 'them'} out, run \`populi expel ${[...expelled, ...returning].join(' ')}\`.`
+  `${joinWithAnd(returning)} ${verb} to the mesh again, because only ${joinWithAnd(expelled)} had expelled ${returning.length === 1 ? 'it' : 'them'}. To keep ${returning.length === 1 ? 'it' : 'them'} out, run \`populi expel ${[...expelled, ...returning].join(' ')}\`.`
 
 const are = (names: readonly string[]): string => (names.length === 1 ? 'is' : 'are')

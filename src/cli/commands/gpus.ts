@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { REASONS } from '../../base/index.ts'
 import { CORE_CALLS, type GpuView, type NodeGpusView, toJson } from '../../node/control/index.ts'
-import { gpuCaptureOf, writeNewJson } from '../bug-report.ts'
+import { captureLocalGpus, writeNewJson } from '../bug-report.ts'
 import { addCommand, type Cli } from '../command.ts'
 import type { Colour } from '../render/paint.ts'
 import { type Column, renderTable } from '../render/table.ts'
@@ -47,10 +47,10 @@ export function addGpus(cli: Cli, program: Command): void {
 }
 
 async function writeCapture(cli: Cli, file: string): Promise<void> {
-  const capture = await gpuCaptureOf(cli)
+  const capture = await captureLocalGpus(cli)
   const path = await writeNewJson(cli, '--capture', file, capture)
-  const [nvidia, amd] = [capture.nvidia, capture.amd].map((display) =>
-    'devices' in display ? display.devices.length : 0,
+  const [nvidia, amd] = [capture.nvidia, capture.amd].map((sample) =>
+    'devices' in sample ? sample.devices.length : 0,
   )
   await cli.answer(
     { path, nvidia, amd },

@@ -3,7 +3,7 @@ import { addCommand, type Cli } from '../command.ts'
 import type { EnrolledNode } from '../deps.ts'
 import { roleText } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
-import { populi } from '../setup/introduction.ts'
+import { formatPopuliCommand } from '../setup/introduction.ts'
 
 export function addInit(cli: Cli, program: Command): void {
   addCommand<{ nodeId?: string }>(cli, program, 'init', {
@@ -12,14 +12,14 @@ export function addInit(cli: Cli, program: Command): void {
     examples: ['populi init', 'populi init --node-id desk'],
     run: async ({ nodeId }) => {
       const made = await cli.deps.init({ dataDir: cli.dataDir, nodeId })
-      await cli.answer(made, () => enrolled(cli, made))
-      if (!cli.json) await cli.say(`Start the node with ${populi(cli, 'up')}.\n`)
+      await cli.answer(made, () => renderEnrolledNode(cli, made))
+      if (!cli.json) await cli.say(`Start the node with ${formatPopuliCommand(cli, 'up')}.\n`)
     },
   }).option('--node-id <name>', 'name of this machine in the mesh (default: its host name)')
 }
 
 /** The output of `init` and `join`. */
-export function enrolled(cli: Cli, node: EnrolledNode): string {
+export function renderEnrolledNode(cli: Cli, node: EnrolledNode): string {
   return renderFields(
     [
       ['node', node.nodeId, 'bold'],

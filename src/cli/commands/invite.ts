@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { CodedError, commandLine, LIMITS, ROLES, type Role } from '../../base/index.ts'
 import type { InviteRequest, InviteView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { refuseOlderNode } from '../older-node.ts'
+import { checkNodeSupportsOptions } from '../older-node.ts'
 import { choiceOption, durationOption } from '../options.ts'
 import { formatRole } from '../render/role.ts'
 import { printable } from '../render/text.ts'
@@ -22,7 +22,7 @@ export function addInvite(cli: Cli, program: Command): void {
       'populi invite --like attic',
     ],
     run: async ({ ttl = 15 * 60_000, role, for: forMs, like }) => {
-      await refuseOlderNode(cli, {
+      await checkNodeSupportsOptions(cli, {
         '--role': role === 'admin' ? undefined : role,
         '--for': forMs,
         '--like': like,

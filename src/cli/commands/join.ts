@@ -1,16 +1,16 @@
 import type { Command } from 'commander'
 import { CodedError, LIMITS } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { logOf } from '../detached-node.ts'
+import { nodeLogPath } from '../detached-node.ts'
 import type { CliIo } from '../io.ts'
 import { printable } from '../render/text.ts'
-import { populi, sayOwnerAdvice } from '../setup/introduction.ts'
+import { formatPopuliCommand, sayOwnerAdvice } from '../setup/introduction.ts'
 import { type Readiness, waitUntilReady } from '../setup/readiness.ts'
-import { inviteFor } from '../setup/typed-words.ts'
-import { enrolled } from './init.ts'
+import { resolveInviteOrWords } from '../setup/typed-words.ts'
+import { renderEnrolledNode } from './init.ts'
 
 /** The description of `--at`, also for `populi up`. */
-export const AT =
+export const AT_OPTION_HELP =
   'address of the machine that shows the three words, if it is not on the same network: HOST or HOST:PORT'
 
 /** Long enough to catch up with a large Raft log over a slow link. */
@@ -43,7 +43,7 @@ export function addJoin(cli: Cli, program: Command): void {
       '<invite...>',
       'text or three words that `populi invite` printed, or - to read them from standard input',
     )
-    .option('--at <address>', AT)
+    .option('--at <address>', AT_OPTION_HELP)
     .option('--node-id <name>', 'name of this machine in the mesh (default: its host name)')
     .option(
       '--on <interface>',
@@ -64,30 +64,30 @@ async function join(cli: Cli, options: JoinOptions, given: string): Promise<void
   // This is checked before the invite is used up.
   const blocker = service && deps.service.blocker()
   if (blocker) throw blocker
-  const invite = await inviteFor(cli, given === '-' ? await readInvite(cli.io) : given, { at })
+  const invite = await resolveInviteOrWords(cli, given === '-' ? await readInvite(cli.io) : given, { at })
   // As with `populi up`: beyond loopback, the legacy HTTP routes would need a secret.
   const settings = { ...(on && { peerOn: on.join(), facadeLegacy: false }), ...(lend && { lend }) }
   const joined = await deps.join({
     dataDir,
     invite,
     nodeId,
-    onWait: waiting(cli),
+    onWait: createJoinRetryReporter(cli),
     ...((on || lend) && { settings }),
   })
   if (service) await deps.service.install(dataDir)
   else if (waitReady)
-    await deps.startDetached(['up', '--json', '--data-dir', dataDir], logOf(dataDir), cli.untilEnd)
+    await deps.startDetached(['up', '--json', '--data-dir', dataDir], nodeLogPath(dataDir), cli.untilEnd)
   const ready = waitReady && (await waitUntilReady(cli, READY_WITHIN_MS))
   await cli.answer(
     { ...joined, ...(ready && { ready }) },
-    () => enrolled(cli, joined) + (ready ? readyText(ready) : ''),
+    () => renderEnrolledNode(cli, joined) + (ready ? readyText(ready) : ''),
   )
   if (service || lend) await sayOwnerAdvice(cli, lend === true)
   if (cli.json || service) return
   await cli.say(
     waitReady
-      ? `The node runs in the background until the next reboot. To keep it running, use ${populi(cli, 'down')} and ${populi(cli, 'service', 'install')}.\n`
-      : `Start the node with ${populi(cli, 'up')}.\n`,
+      ? `The node runs in the background until the next reboot. To keep it running, use ${formatPopuliCommand(cli, 'down')} and ${formatPopuliCommand(cli, 'service', 'install')}.\n`
+      : `Start the node with ${formatPopuliCommand(cli, 'up')}.\n`,
   )
 }
 
@@ -98,7 +98,7 @@ function readyText({ leader, gpus, lends, hasRunTrial }: Readiness): string {
 }
 
 /** Tells a person why joining takes longer. */
-export const waiting =
+export const createJoinRetryReporter =
   (cli: Cli) =>
   ({ message }: CodedError): void =>
     void cli.say(
@@ -110,11 +110,11 @@ export const waiting =
  * function waits only briefly for more after a complete line.
  */
 export async function readInvite(io: CliIo): Promise<string> {
-  const { invitesIn } = await import('../../contract/index.ts')
+  const { findInvitesInText } = await import('../../contract/index.ts')
   let text = ''
   const decoder = new TextDecoder()
   const chunks = io.stdin[Symbol.asyncIterator]()
-  while (!invitesIn(text).some(({ isWhole }) => isWhole)) {
+  while (!findInvitesInText(text).some(({ isWhole }) => isWhole)) {
     const next = chunks.next()
     const isLine = text.trimStart().includes('\n')
     const read = await (isLine ? Promise.race([next, io.pause(LIMITS.inviteRestMsMax)]) : next)

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
-import { switchKind, valueFrom } from '../../base/values/index.ts'
+import { parseValueOrThrow, switchKind } from '../../base/values/index.ts'
 import type { LendView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
@@ -21,7 +21,7 @@ export function addLend(cli: Cli, program: Command): void {
       'Without on or off, the command tells how it stands. Off is the default. Tasks of admins can do everything that the account of the node can do, and those of submitters run in a sandbox. The choice is kept as one line in populi.toml, and a running node follows at once: after `off`, it takes no new tasks, and running ones may finish. Using other machines needs no permission here. The exit code is 1 if another setting keeps the command from having an effect.',
     examples: ['populi lend on', 'populi lend'],
     run: async (_, [word]) => {
-      const on = word === undefined ? undefined : valueFrom(switchKind, 'argument', word)
+      const on = word === undefined ? undefined : parseValueOrThrow(switchKind, 'argument', word)
       const answer = await changed(cli, on)
       if (on !== undefined && answer.lends !== on) cli.exitCode = EXIT_WITHOUT_EFFECT
       await cli.answer(answer, textOf)

@@ -1,13 +1,13 @@
 import type { Command } from 'commander'
 import { unreachable } from '../../base/index.ts'
 import { type LogEvent, type LogRequest, toJson } from '../../node/control/index.ts'
-import { refuseBeside } from '../array-options.ts'
+import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { refuseOlderNode } from '../older-node.ts'
+import { checkNodeSupportsOptions } from '../older-node.ts'
 import { attemptOption, tailOption } from '../options.ts'
 import { printable } from '../render/text.ts'
 import { jsonOutput } from './run-session.ts'
-import { sayIfAway } from './wait.ts'
+import { warnIfUnreachable } from './wait.ts'
 
 interface LogsOptions {
   readonly follow?: boolean
@@ -25,8 +25,8 @@ export function addLogs(cli: Cli, program: Command): void {
       'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. With -f, the command follows the output until the task has ended. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
     examples: ['populi logs -f last', 'populi logs --tail 20 4711'],
     run: async ({ follow = false, tail, attempt, labels, members = labels }, [id = '']) => {
-      if (members) refuseBeside('--members', { '--tail': tail, '--attempt': attempt })
-      await refuseOlderNode(cli, { '--attempt': attempt, '--members': members }, '0.3')
+      if (members) refuseConflictingOptions('--members', { '--tail': tail, '--attempt': attempt })
+      await checkNodeSupportsOptions(cli, { '--attempt': attempt, '--members': members }, '0.3')
       const task = await cli.task(id)
       const request = {
         follow,
@@ -34,7 +34,7 @@ export function addLogs(cli: Cli, program: Command): void {
         ...(attempt === undefined ? {} : { attempt }),
         ...(members && { members, labels }),
       }
-      if (follow) await sayIfAway(cli, task)
+      if (follow) await warnIfUnreachable(cli, task)
       await cli.client.logs(task, request, (event) => printLog(cli, `task ${task}`, event), cli.untilEnd)
     },
   })

@@ -1,13 +1,13 @@
 import type { Command } from 'commander'
-import { MiB, memoryText } from '../../base/index.ts'
+import { formatMemory, MiB } from '../../base/index.ts'
 import type { NodeGpusView, NodeView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { isTroubled, linkText, ordersOf, shortName } from '../render/node.ts'
+import { formatActiveOrders, hasLinkProblem, linkText, shortenGpuName } from '../render/node.ts'
 import type { Colour } from '../render/paint.ts'
-import { isUsual, roleText } from '../render/role.ts'
+import { isPermanentAdmin, roleText } from '../render/role.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { cutText } from '../render/text.ts'
-import { ago, clockText } from '../render/time.ts'
+import { ago, formatClockSkew } from '../render/time.ts'
 import { unlessSlow } from '../unless-slow.ts'
 
 export function addNodes(cli: Cli, program: Command): void {
@@ -77,7 +77,7 @@ const SELDOM: readonly Column<Row>[] = [
   { title: 'UPDATE', cell: updateOf, colour: ({ update }) => (update?.isNeeded ? 'red' : 'yellow') },
   { title: 'LABELS', cell: ({ labels }) => (labels.length === 0 ? undefined : labels.join(',')) },
   { title: 'PATHS', cell: ({ paths }) => paths?.join(',') },
-  { title: 'ORDERS', cell: ordersOf, colour: () => 'yellow' },
+  { title: 'ORDERS', cell: formatActiveOrders, colour: () => 'yellow' },
   { title: 'GPU TROUBLE', cell: gpuProblemOf, colour: () => 'yellow' },
   { title: 'CLOCK', cell: clockOf, colour: () => 'yellow' },
 ]
@@ -92,7 +92,7 @@ function columns(nodes: readonly Row[], isWide: boolean): readonly Column<Row>[]
 /** Such as `2x RTX 4090, 1 unusable`. `populi gpus` has the details. */
 function gpusOf(node: Row): string | undefined {
   const { gpus = [], others = [] } = node.gpus ?? {}
-  const kinds = [...Map.groupBy(gpus, ({ name }) => shortName(name))]
+  const kinds = [...Map.groupBy(gpus, ({ name }) => shortenGpuName(name))]
   const usable = kinds.map(([name, { length }]) => (length === 1 ? name : `${length}x ${name}`))
   return [...usable, ...(others.length === 0 ? [] : [`${others.length} unusable`])].join(', ') || undefined
 }
@@ -100,7 +100,7 @@ function gpusOf(node: Row): string | undefined {
 /** Such as `worker until 2026-12-27 08:00 UTC`. */
 function roleOf({ role, untilUnixMs }: NodeView): string | undefined {
   const membership = { role: role ?? 'admin', untilUnixMs } as const
-  return isUsual(membership) ? undefined : roleText(membership)
+  return isPermanentAdmin(membership) ? undefined : roleText(membership)
 }
 
 /** Such as `1 withheld (gpu_not_quiet)`. `populi status` on that node shows which GPU it is. */
@@ -120,7 +120,7 @@ function updateOf({ update }: NodeView): string | undefined {
 
 function clockOf({ clockAheadMs, unreliableClock }: NodeView): string | undefined {
   const notices = [
-    ...(clockAheadMs === undefined ? [] : [clockText(clockAheadMs)]),
+    ...(clockAheadMs === undefined ? [] : [formatClockSkew(clockAheadMs)]),
     ...(unreliableClock === undefined
       ? []
       : [unreliableClock === 'wsl' ? 'unreliable (WSL2)' : 'unreliable']),
@@ -154,7 +154,7 @@ const COLUMNS: readonly NodeColumn[] = [
   {
     title: 'FREE RAM',
     align: 'right',
-    cell: ({ freeMemoryBytes: bytes }) => bytes && memoryText(Math.round(bytes / MiB)),
+    cell: ({ freeMemoryBytes: bytes }) => bytes && formatMemory(Math.round(bytes / MiB)),
   },
   { title: 'GPUS', cell: gpusOf },
   {
@@ -170,8 +170,8 @@ const COLUMNS: readonly NodeColumn[] = [
   {
     title: 'LINK',
     cell: linkText,
-    colour: (node) => (isTroubled(node) ? 'yellow' : undefined),
-    isNeeded: isTroubled,
+    colour: (node) => (hasLinkProblem(node) ? 'yellow' : undefined),
+    isNeeded: hasLinkProblem,
   },
   {
     title: 'TASKS',

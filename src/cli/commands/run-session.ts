@@ -8,14 +8,25 @@ import { type RunEvent, type RunRequest, type TaskView, toJson } from '../../nod
 import { ArrayProgress } from '../array-progress.ts'
 import type { Cli } from '../command.ts'
 import { EXIT_FAILED, exitCodeOf, exitCodeOfSignal } from '../exit-code.ts'
-import { FilesLine } from '../files-line.ts'
-import type { HomeTerminal } from '../home-terminal.ts'
+import { TransferProgressLine } from '../files-line.ts'
+import type { LocalTerminal } from '../home-terminal.ts'
 import type { EndingSignal } from '../io.ts'
 import type { PassedInput } from '../passed-input.ts'
-import { formatUpload, homeRemarks, homeText, staysText } from '../render/files.ts'
-import { sentWarnings } from '../render/index.ts'
+import {
+  formatDownloadRemarks,
+  formatDownloadSummary,
+  formatPathsKeptOnWorker,
+  formatUpload,
+} from '../render/files.ts'
+import { formatUploadWarnings } from '../render/index.ts'
 import { type Colour, paintFor } from '../render/paint.ts'
-import { endOf, hintFor, leftText, reasonText, stateColour } from '../render/task.ts'
+import {
+  findTaskHint,
+  formatLeftoverProcesses,
+  formatTaskEndClause,
+  reasonText,
+  stateColour,
+} from '../render/task.ts'
 import { printable, printableLines } from '../render/text.ts'
 
 type StateEvent = Extract<RunEvent, { type: 'state' }>
@@ -36,7 +47,7 @@ interface SessionOptions {
   readonly input: PassedInput | undefined
   /** Keystrokes from the local terminal, for a command that has a remote terminal. */
   readonly keys?: AsyncIterable<Uint8Array> | undefined
-  readonly terminal?: HomeTerminal | undefined
+  readonly terminal?: LocalTerminal | undefined
 }
 
 export class RunSession {
@@ -44,7 +55,7 @@ export class RunSession {
   private readonly quiet: boolean
   private readonly input: PassedInput | undefined
   private readonly keys: AsyncIterable<Uint8Array> | undefined
-  private readonly terminal: HomeTerminal | undefined
+  private readonly terminal: LocalTerminal | undefined
   /** Aborting it closes the connection, and the node then cancels the task. */
   private readonly leave = new AbortController()
   task: TaskId | undefined
@@ -53,7 +64,7 @@ export class RunSession {
   /** The last signal that interrupted this program. */
   private interruptedBy: EndingSignal | undefined
   private lastWhy: string | undefined
-  private readonly filesLine: FilesLine
+  private readonly filesLine: TransferProgressLine
   private readonly progress: ArrayProgress
   private node: string | undefined
   private isRunning = false
@@ -68,7 +79,7 @@ export class RunSession {
     this.terminal = terminal
     this.quiet = quiet
     this.input = input
-    this.filesLine = new FilesLine(cli.io)
+    this.filesLine = new TransferProgressLine(cli.io)
     this.progress = new ArrayProgress(cli)
   }
 
@@ -165,7 +176,8 @@ export class RunSession {
     await (event.type === 'result' ? this.progress.end() : this.progress.clear())
     switch (event.type) {
       case 'folder':
-        for (const warning of sentWarnings(event, this.request)) await this.tell(warning, 'yellow', true)
+        for (const warning of formatUploadWarnings(event, this.request))
+          await this.tell(warning, 'yellow', true)
         return this.tell(formatUpload(event, this.request?.folder?.inside), 'cyan')
       case 'output':
         this.shownBytes += event.chunk.length
@@ -249,7 +261,7 @@ export class RunSession {
 
   private async tellRisk(id: TaskId): Promise<void> {
     const { cli, request } = this
-    const risk = request && (await trainingRisk(cli, request, id))
+    const risk = request && (await describeTrainingRisk(cli, request, id))
     if (risk !== undefined) await this.tell(risk, 'yellow')
   }
 
@@ -268,29 +280,29 @@ export class RunSession {
     const task = this.result
     if (task === undefined) return
     const ran = task.exitCode !== undefined || task.signal !== undefined
-    const hint = hintFor(task)
+    const hint = findTaskHint(task)
     const { project } = this.cli
     const lines = [
       ...(hint === undefined ? [] : [`hint: ${printable(hint)}`]),
       ...(ran || project === undefined ? [] : [`project: ${printable(project)}`]),
     ]
     const more = lines.map((line) => `\n  ${line}`).join('')
-    const home = homeText(task)
+    const home = formatDownloadSummary(task)
     const came = home === undefined ? '' : `; ${home}`
-    const isUpdate =
+    const isImportant =
       (!ran && task.state !== 'completed') || task.mayBeRunning === true || task.reason === 'out_of_memory'
-    const isShown = isUpdate || (this.terminal !== undefined && home !== undefined)
-    await this.tell(`task ${endOf(task)}${came}${more}`, stateColour(task.state), isShown)
-    const stays = staysText(task)
+    const isShown = isImportant || (this.terminal !== undefined && home !== undefined)
+    await this.tell(`task ${formatTaskEndClause(task)}${came}${more}`, stateColour(task.state), isShown)
+    const stays = formatPathsKeptOnWorker(task)
     if (stays !== undefined) await this.tell(stays, 'cyan')
-    for (const remark of homeRemarks(task)) await this.tell(remark, 'yellow', true)
+    for (const remark of formatDownloadRemarks(task)) await this.tell(remark, 'yellow', true)
     if (!this.quiet) await this.tellLeft()
   }
 
   /** Lists the leftover processes that were ended when the command exited. */
   async tellLeft(): Promise<void> {
     const { node = 'NODE' } = this.result ?? {}
-    const left = this.result && leftText(this.result)
+    const left = this.result && formatLeftoverProcesses(this.result)
     if (left === undefined) return
     const text = `ended what the command had left running: ${printable(left)}`
     const hint = `\`populi submit --on ${node} -- PROGRAM\` starts a program that keeps running`
@@ -319,7 +331,11 @@ export function jsonOutput({ type, stream, chunk }: Extract<RunEvent, { type: 'o
  * A warning for training without checkpoints over an overlay or in the cloud, where a failure loses all work. `undefined` otherwise, or
  * if the task has no node yet.
  */
-export async function trainingRisk(cli: Cli, request: RunRequest, id: TaskId): Promise<string | undefined> {
+export async function describeTrainingRisk(
+  cli: Cli,
+  request: RunRequest,
+  id: TaskId,
+): Promise<string | undefined> {
   if (request.demand?.workType !== 'training' || request.folder?.checkpoint !== undefined) return undefined
   // A failed lookup only skips the warning; the task continues.
   const { node, surface } = (await cli.client.task(id).catch(() => undefined)) ?? {}

@@ -1,13 +1,13 @@
 import type { Command } from 'commander'
 import type { RunRequest } from '../../node/control/index.ts'
-import { refuseBeside, withArray } from '../array-options.ts'
+import { applyArrayOptions, refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
-import { sayUnreplaced } from '../path-warnings.ts'
-import { withProject } from '../project/project-options.ts'
+import { checkNodeSupportsOptions, checkNodeSupportsRequest } from '../older-node.ts'
+import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
+import { applyProjectOptions } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { printable } from '../render/text.ts'
-import { addTaskArguments, buildRequest, type TaskFlags, USUAL_OPTIONS } from '../task-request.ts'
+import { addTaskArguments, buildRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import { runOnTerminal } from '../terminal-session.ts'
 import { withVariables } from '../variable-options.ts'
 import { RunSession } from './run-session.ts'
@@ -23,7 +23,7 @@ export function addRun(cli: Cli, program: Command): void {
   const command: Command = addCommand<RunOptions>(cli, program, 'run', {
     group: 'run',
     summary: 'run a command on a node of the mesh and stream its output',
-    usualOptions: [...USUAL_OPTIONS, '--tty', '--dry-run'],
+    usualOptions: [...SHORT_HELP_OPTIONS, '--tty', '--dry-run'],
     guessedAs: {
       ssh: ([node = '', ...words]) =>
         words.length === 0 || node.startsWith('-') ? undefined : ['--on', node, '--', ...words],
@@ -37,19 +37,19 @@ export function addRun(cli: Cli, program: Command): void {
       'populi run --on attic --env STEPS=500 --timeout 2h -- python3 train.py --fast',
     ],
     run: async (typed, argv) => {
-      const options = await withProject(cli, command, 'run', typed)
+      const options = await applyProjectOptions(cli, command, 'run', typed)
       const single = await withVariables(cli.io, options, buildRequest(cli, options, argv))
-      const request = await withArray(cli, options, single)
+      const request = await applyArrayOptions(cli, options, single)
       if (request.array !== undefined) {
-        refuseBeside('an array', { '--tty': options.tty, '--interactive': options.interactive })
-        await refuseOlderNode(cli, { '--array': true }, '0.3')
+        refuseConflictingOptions('an array', { '--tty': options.tty, '--interactive': options.interactive })
+        await checkNodeSupportsOptions(cli, { '--array': true }, '0.3')
         if (options.each !== '-' && (await cli.io.hasUnreadInput()))
           await cli.say(
             'populi: warning: the members of an array get no standard input; `--each -` makes one for each line of it\n',
           )
       }
-      await refuseForOlderNode(cli, request)
-      if (options.quiet !== true) await sayUnreplaced(cli, request)
+      await checkNodeSupportsRequest(cli, request)
+      if (options.quiet !== true) await warnAboutUnreplacedPaths(cli, request)
       if (options.dryRun === true) return dryRun(cli, request)
       if (options.tty === true) {
         cli.exitCode = await runOnTerminal(cli, request, options.quiet)

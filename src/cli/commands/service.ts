@@ -6,7 +6,7 @@ import { CORE_CALLS, type NodeEvent, type OrderRequest } from '../../node/contro
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { exitCodeOfSignal } from '../exit-code.ts'
 import { renderFields } from '../render/table.ts'
-import { sentencesOf } from '../render/text.ts'
+import { formatErrorSentences } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
 import type { ServiceView } from '../service/service-manager.ts'
 import { untilDrained } from './drain.ts'
@@ -155,7 +155,7 @@ export const userOf = ({ env }: Cli['io']): string => env['USER'] ?? '$USER'
 /** Advises how to enable lingering, so that the service runs without a login. That needs root, unless polkit allows it. */
 export function bootAdvice({ io }: Cli, { startsAtBoot }: ServiceView): string {
   if (startsAtBoot) return ''
-  return `${sentencesOf(new CodedError('service.not_at_boot', { user: userOf(io) }))}\n`
+  return `${formatErrorSentences(new CodedError('service.not_at_boot', { user: userOf(io) }))}\n`
 }
 
 const POLL_EVERY_MS = 1000

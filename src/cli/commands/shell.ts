@@ -2,8 +2,8 @@ import type { Command } from 'commander'
 import { resourcesSchema } from '../../base/index.ts'
 import type { RunRequest } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { refuseForOlderNode } from '../older-node.ts'
-import { withProject } from '../project/project-options.ts'
+import { checkNodeSupportsRequest } from '../older-node.ts'
+import { applyProjectOptions } from '../project/project-options.ts'
 import { printable } from '../render/text.ts'
 import { addTaskFlags, buildRequest, type TaskFlags } from '../task-request.ts'
 import { runOnTerminal } from '../terminal-session.ts'
@@ -37,14 +37,14 @@ export function addShell(cli: Cli, program: Command): void {
     ],
     run: async (options, [node]) => {
       const hasFolder = (options.files ?? options.with ?? options.keep ?? options.checkpoint) !== undefined
-      const all = hasFolder ? await withProject(cli, command, 'shell', options) : options
+      const all = hasFolder ? await applyProjectOptions(cli, command, 'shell', options) : options
       const argv = all.image === undefined ? LOGIN_SHELL : IMAGE_SHELL
       const request = await withVariables(
         cli.io,
         all,
         buildRequest(cli, { ...all, on: node ?? all.on }, argv),
       )
-      await refuseForOlderNode(cli, request)
+      await checkNodeSupportsRequest(cli, request)
       if (!cli.json) await printHints(cli, request)
       cli.exitCode = await runOnTerminal(cli, request)
     },

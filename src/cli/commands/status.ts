@@ -2,10 +2,10 @@ import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
 import type { AuthorityView, BannerView, StatusView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { remoteText } from '../render/role.ts'
+import { describeRemoteExecution } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
 import { reasonText } from '../render/task.ts'
-import { clocksText, duration } from '../render/time.ts'
+import { duration, formatNodeClockSkews } from '../render/time.ts'
 
 export function addStatus(cli: Cli, program: Command): void {
   addCommand(cli, program, 'status', {
@@ -37,7 +37,7 @@ function renderStatus(cli: Cli, status: StatusView): string {
       ['log', `term ${authority.term}, commit ${authority.commitIndex}, applied ${authority.appliedIndex}`],
       ['members', seen.map(([member, count]) => `${count} ${member}`).join(', ')],
       ['tasks', `${status.unfinishedTasks} unfinished, ${status.runningHere} running here`],
-      ['remote', remoteText(status)],
+      ['remote', describeRemoteExecution(status)],
       ['gpus', withheldText(status), 'yellow'],
       ['clocks', clocksLine(status), 'yellow'],
       ['http', status.facadeUrls.join(' ')],
@@ -78,7 +78,7 @@ function withheldText({ gpusWithheld }: StatusView): string | undefined {
 /** `undefined` when all clocks agree. The node cannot tell which clock is wrong, but a person can. */
 function clocksLine({ clocksApart }: StatusView): string | undefined {
   if (clocksApart === undefined) return undefined
-  const { message, hint } = new CodedError('clock.apart', { clocks: clocksText(clocksApart) })
+  const { message, hint } = new CodedError('clock.apart', { clocks: formatNodeClockSkews(clocksApart) })
   return `${message}: ${hint}`
 }
 

@@ -7,7 +7,7 @@ import { renderFields } from '../render/table.ts'
 /** The exit code for damaged data, as in `ERRORS`. */
 const DAMAGED = 6
 
-import { populi } from '../setup/introduction.ts'
+import { formatPopuliCommand } from '../setup/introduction.ts'
 
 export function addStore(cli: Cli, program: Command): void {
   const store = addParentCommand(program, 'store', 'data', 'check or repair the data of a stopped node')
@@ -31,7 +31,7 @@ export function addStore(cli: Cli, program: Command): void {
       await cli.answer(report, () => renderRebuild(report))
       if (!cli.json)
         await cli.say(
-          `Start the node with ${populi(cli, 'up')}; it then asks the other nodes to take it back.\n`,
+          `Start the node with ${formatPopuliCommand(cli, 'up')}; it then asks the other nodes to take it back.\n`,
         )
     },
   }).option(

@@ -2,22 +2,22 @@ import type { Command } from 'commander'
 import { CodedError, reservationOf, type TaskId, toCodedError } from '../../base/index.ts'
 import { findControlSocket, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import type { Dependencies } from '../../node/task-options/index.ts'
-import { withArray } from '../array-options.ts'
+import { applyArrayOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOf } from '../exit-code.ts'
-import { FilesLine } from '../files-line.ts'
+import { TransferProgressLine } from '../files-line.ts'
 import type { CommandText } from '../help/command-text.ts'
-import { isOlderNode, refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
-import { sayUnreplaced } from '../path-warnings.ts'
-import { withProject } from '../project/project-options.ts'
-import { formatUpload, unsavedText } from '../render/files.ts'
-import { sentWarnings } from '../render/index.ts'
-import { endOf } from '../render/task.ts'
+import { checkNodeSupportsOptions, checkNodeSupportsRequest, isOlderNode } from '../older-node.ts'
+import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
+import { applyProjectOptions } from '../project/project-options.ts'
+import { formatSnapshotSpaceWarning, formatUpload } from '../render/files.ts'
+import { formatUploadWarnings } from '../render/index.ts'
+import { formatTaskEndClause } from '../render/task.ts'
 import { duration } from '../render/time.ts'
-import { addTaskArguments, buildRequest, type TaskFlags, USUAL_OPTIONS } from '../task-request.ts'
+import { addTaskArguments, buildRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import type { VariableOptions } from '../variable-options.ts'
-import { addRetryVariableOptions, secretsAgain, withVariables } from '../variable-options.ts'
-import { trainingRisk } from './run-session.ts'
+import { addRetryVariableOptions, collectRetrySecrets, withVariables } from '../variable-options.ts'
+import { describeTrainingRisk } from './run-session.ts'
 
 function keeperText(task: TaskView, request: RunRequest): string | undefined {
   const { submitter, needsThisNode, noKeeper, endedUnixMs } = task
@@ -88,10 +88,10 @@ async function submission(
   options: SubmitOptions,
   argv: readonly string[],
 ): Promise<RunRequest> {
-  const all = await withProject(cli, command, 'submit', options)
+  const all = await applyProjectOptions(cli, command, 'submit', options)
   const single = await withVariables(cli.io, all, buildRequest(cli, all, argv))
   const request = {
-    ...(await withArray(cli, all, single)),
+    ...(await applyArrayOptions(cli, all, single)),
     ...(single.keeper === '' && { keeper: undefined }),
   }
   const after = new Map<TaskId, boolean>()
@@ -108,7 +108,7 @@ export function addRequest(cli: Cli, program: Command): void {
   const command: Command = addCommand<SubmitOptions>(cli, program, 'request', {
     group: 'setup',
     summary: 'print the request of a task, for a program that sends it',
-    usualOptions: USUAL_OPTIONS,
+    usualOptions: SHORT_HELP_OPTIONS,
     description:
       'Takes the options of `populi submit` and the project file, and prints the socket of the node and the request as JSON. It starts nothing. The Python package uses it. The request contains the values of `--env NAME` and `--env-file`.',
     examples: ['populi request --gpus 1 -- python3 train.py'],
@@ -128,7 +128,15 @@ export function addSubmit(cli: Cli, program: Command): void {
   const command: Command = addCommand<SubmitOptions>(cli, program, 'submit', {
     group: 'run',
     summary: 'run a command in the background and print the id of its task',
-    usualOptions: [...USUAL_OPTIONS, '--checkpoint', '--retries', '--after', '--array', '--each', '--keeper'],
+    usualOptions: [
+      ...SHORT_HELP_OPTIONS,
+      '--checkpoint',
+      '--retries',
+      '--after',
+      '--array',
+      '--each',
+      '--keeper',
+    ],
     description:
       'The command keeps running after you log out, and while this node is restarted or away. `populi logs` shows its output. A line on standard error says which machines have to stay on. The command gets no standard input.',
     examples: [
@@ -140,8 +148,8 @@ export function addSubmit(cli: Cli, program: Command): void {
         ...(await submission(cli, command, options, argv)),
         ...(!cli.json && { awaitsStart: true }),
       }
-      await refuseForOlderNode(cli, request)
-      await sayUnreplaced(cli, request)
+      await checkNodeSupportsRequest(cli, request)
+      await warnAboutUnreplacedPaths(cli, request)
       const task = await cli.client.submit(request)
       await cli.answer(task, idLine)
       const isUnplaced = task.state === 'failed' && task.node === undefined && task.error !== undefined
@@ -149,15 +157,15 @@ export function addSubmit(cli: Cli, program: Command): void {
       if (isUnplaced && reservationOf(request.demand?.resources) !== undefined)
         cli.exitCode = exitCodeOf(task)
       if (cli.json) return
-      if (task.state === 'failed') return cli.say(`populi: task ${endOf(task)}\n`)
+      if (task.state === 'failed') return cli.say(`populi: task ${formatTaskEndClause(task)}\n`)
       const { sent } = task.folder ?? {}
       const remarks = [
         sent && formatUpload(sent, request.folder?.inside),
-        sent && unsavedText(sent),
-        ...(sent ? sentWarnings(sent, request) : []),
+        sent && formatSnapshotSpaceWarning(sent),
+        ...(sent ? formatUploadWarnings(sent, request) : []),
         options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
         (await doomText(cli, request)) ?? keeperText(task, request),
-        await trainingRisk(cli, request, task.taskId),
+        await describeTrainingRisk(cli, request, task.taskId),
         // A script needs only the id.
         cli.io.stdout.isTerminal ? watchText(task.taskId, request) : undefined,
       ]
@@ -182,19 +190,19 @@ export function addRetry(cli: Cli, program: Command): void {
     ...text,
     run: async (options, [id = '']) => {
       const { failed: onlyFailed = false, force } = options
-      await refuseOlderNode(
+      await checkNodeSupportsOptions(
         cli,
         { '--force': force, '--env': options.env, '--env-file': options.envFile },
         '0.3',
       )
       const task = await cli.task(id, force)
-      const secrets = await secretsAgain(cli, task, options)
+      const secrets = await collectRetrySecrets(cli, task, options)
       if (force === true) await giveUp(cli, task)
       const again = await cli.client.retry(task, { onlyFailed, ...secrets })
       await cli.answer(again, idLine)
       for (const remark of cli.json
         ? []
-        : [...sentWarnings(again.folder?.sent ?? {}, undefined), retryText(again)])
+        : [...formatUploadWarnings(again.folder?.sent ?? {}, undefined), retryText(again)])
         if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
     },
   })
@@ -229,7 +237,7 @@ const POLL_EVERY_MS = 250
 /** Shows upload progress until this machine may sleep or the task has to wait for a node. Ctrl-C does not cancel the task. */
 async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }: TaskView): Promise<void> {
   if (first === 'running') return
-  const line = new FilesLine(cli.io)
+  const line = new TransferProgressLine(cli.io)
   for (;;) {
     const { state, node, folder, pull } = await cli.client.task(id)
     if (state !== 'placing' && state !== 'leasing' && state !== 'offered') {
@@ -247,7 +255,7 @@ async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }
 /** Shows progress until the keeper has answered. Ctrl-C does not cancel the hand-over. */
 async function followHandOver(cli: Cli, first: TaskView, request: RunRequest): Promise<void> {
   if (first.needsThisNode === undefined) return
-  const line = new FilesLine(cli.io)
+  const line = new TransferProgressLine(cli.io)
   let task = first
   while (task.source === 'note' && task.needsThisNode !== undefined) {
     if (task.folder?.moved !== undefined) await line.show(task.folder.moved, task.submitter)
@@ -259,5 +267,5 @@ async function followHandOver(cli: Cli, first: TaskView, request: RunRequest): P
     task.submitter === undefined
       ? `${first.submitter} has refused the task, so this machine has to stay on`
       : keeperText(task, request)
-  await cli.say(`populi: ${text ?? `task ${endOf(task)}`}\n`)
+  await cli.say(`populi: ${text ?? `task ${formatTaskEndClause(task)}`}\n`)
 }

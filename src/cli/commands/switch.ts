@@ -1,17 +1,17 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
-import { choiceKind, switchKind, valueFrom } from '../../base/values/index.ts'
+import { choiceKind, parseValueOrThrow, switchKind } from '../../base/values/index.ts'
 import { SWITCH_NAMES, type SwitchChange, type SwitchesView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { changeText, switchesTable } from '../render/switches.ts'
+import { describeSwitchChange, switchesTable } from '../render/switches.ts'
 
 /** The exit code when a setting keeps a switch off, or a machine will not apply the change. */
 const EXIT_WITHOUT_EFFECT = 1
 
-export type Reach = Pick<SwitchChange, 'everywhere' | 'now'>
+export type SwitchScopeOptions = Pick<SwitchChange, 'everywhere' | 'now'>
 
 export function addSwitch(cli: Cli, program: Command): void {
-  const command = addCommand<Reach>(cli, program, 'switch', {
+  const command = addCommand<SwitchScopeOptions>(cli, program, 'switch', {
     group: 'machines',
     summary: 'show or set the kill switches of this machine',
     values: { switch: SWITCH_NAMES },
@@ -19,21 +19,25 @@ export function addSwitch(cli: Cli, program: Command): void {
       'A switch counts at once, needs no leader, and stays as it is after a restart. It can only take away: `on` does not allow anything that a setting forbids. The exit code is 1 if a setting keeps the switch off, or if a machine cannot follow --everywhere.',
     examples: ['populi switch', 'populi switch remote off', 'populi switch remote on --everywhere'],
     run: async ({ everywhere, now }, [named, word]) => {
-      const name = named === undefined ? undefined : valueFrom(choiceKind(SWITCH_NAMES), 'switch', named)
-      const on = word === undefined ? undefined : valueFrom(switchKind, 'position of the switch', word)
+      const name =
+        named === undefined ? undefined : parseValueOrThrow(choiceKind(SWITCH_NAMES), 'switch', named)
+      const on =
+        word === undefined ? undefined : parseValueOrThrow(switchKind, 'position of the switch', word)
       if (everywhere && (name !== 'remote' || on === undefined))
         throw misplaced('--everywhere', '`remote off` or `remote on`')
       if (now && (name !== 'remote' || on !== false)) throw misplaced('--now', '`remote off`')
-      if (name !== undefined && on !== undefined) return turn(cli, { name, on, everywhere, now })
+      if (name !== undefined && on !== undefined) return setKillSwitch(cli, { name, on, everywhere, now })
       const view = await asked(cli, undefined)
       const switches = view.switches.filter((one) => one.name === (name ?? one.name))
       await cli.answer({ ...view, switches }, () => switchesTable(switches, cli.display.paint))
     },
   })
-  reachOptions(command).argument('[switch]', SWITCH_NAMES.join(', ')).argument('[on|off]', 'its new position')
+  addSwitchScopeOptions(command)
+    .argument('[switch]', SWITCH_NAMES.join(', '))
+    .argument('[on|off]', 'its new position')
 }
 
-export const reachOptions = (command: Command): Command =>
+export const addSwitchScopeOptions = (command: Command): Command =>
   command
     .option('--everywhere', 'switch remote work on all machines of the mesh; needs the role admin')
     .option('--now', 'also end the remote tasks that run (default: let them finish)')
@@ -41,14 +45,14 @@ export const reachOptions = (command: Command): Command =>
 const misplaced = (got: string, words: string): CodedError =>
   new CodedError('input.invalid', { field: 'option', got, accepts: `it only with ${words}` })
 
-export async function turn(cli: Cli, change: SwitchChange): Promise<void> {
+export async function setKillSwitch(cli: Cli, change: SwitchChange): Promise<void> {
   const view = await asked(cli, change)
   const isFollowed = (view.told?.machines ?? []).every(
     ({ outcome }) => outcome === 'obeyed' || outcome === 'away',
   )
   const isTurned = view.switches.some(({ name, on }) => name === change.name && on === change.on)
   if (!isFollowed || !isTurned) cli.exitCode = EXIT_WITHOUT_EFFECT
-  await cli.answer(view, () => changeText(change, view))
+  await cli.answer(view, () => describeSwitchChange(change, view))
 }
 
 async function asked(

@@ -1,17 +1,17 @@
 import type { Command } from 'commander'
-import { commandLine, memoryText } from '../../base/index.ts'
-import { localIsoText } from '../../base/values/index.ts'
+import { commandLine, formatMemory } from '../../base/index.ts'
+import { formatLocalIso } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { homeRemarks } from '../render/files.ts'
-import { limitsText, needsText } from '../render/requirements.ts'
+import { formatDownloadRemarks } from '../render/files.ts'
+import { formatTaskRequirements, limitsText } from '../render/requirements.ts'
 import { type Column, renderFields, renderTable } from '../render/table.ts'
 import {
-  earlierText,
-  leftText,
-  membersText,
-  outcome,
+  describeEarlierAttempt,
+  formatGroupMembers,
+  formatLeftoverProcesses,
+  formatTaskOutcome,
   reasonText,
   sinceCreated,
   stateColour,
@@ -32,7 +32,7 @@ export function addTask(cli: Cli, program: Command): void {
 }
 
 function renderTask(cli: Cli, task: TaskDetailView): string {
-  const since = (atUnixMs: number): string => `${ago(cli.io.now() - atUnixMs)} (${localIsoText(atUnixMs)})`
+  const since = (atUnixMs: number): string => `${ago(cli.io.now() - atUnixMs)} (${formatLocalIso(atUnixMs)})`
   const { deadlineUnixMs, endedUnixMs, cancelLatencyMs, timeoutMs } = task
   const { git, checkpoint } = task.folder ?? {}
   const whole = task.source === undefined ? task : undefined
@@ -42,19 +42,19 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['name', task.name],
       ['command', commandLine(task.argv)],
       ['state', task.state, stateColour(task.state)],
-      ['outcome', task.waits ?? outcome(task)],
-      ['left', leftText(task)],
-      ...homeRemarks(task).map((remark) => ['files', remark.replace(/\n.*/s, '')] as const),
+      ['outcome', task.waits ?? formatTaskOutcome(task)],
+      ['left', formatLeftoverProcesses(task)],
+      ...formatDownloadRemarks(task).map((remark) => ['files', remark.replace(/\n.*/s, '')] as const),
       ['node', task.node],
       ['member of', task.partOf],
       ['typed on', task.typedOn ?? task.submitter],
       ['keeper', task.typedOn && (task.submitter ?? 'this machine')],
       ['source', task.source && sourceText(task)],
-      ['members', membersText(task)],
+      ['members', formatGroupMembers(task)],
       ['lease', task.leaseId],
       ['reason', task.reason === undefined ? undefined : reasonText(task.reason)],
       ['kind', whole && kindText(whole)],
-      ['needs', needsText(task.demand)],
+      ['needs', formatTaskRequirements(task.demand)],
       [
         'fetching',
         task.pull &&
@@ -71,7 +71,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['created', since(task.createdUnixMs)],
       ['ended', endedUnixMs === undefined ? undefined : since(endedUnixMs)],
       ['timeout', timeoutMs === undefined ? undefined : duration(timeoutMs)],
-      ['deadline', deadlineUnixMs === undefined ? undefined : localIsoText(deadlineUnixMs)],
+      ['deadline', deadlineUnixMs === undefined ? undefined : formatLocalIso(deadlineUnixMs)],
       ['attempts', whole?.attempts],
       ['starts', whole?.starts],
       ['results', whole && resultsText(whole)],
@@ -88,7 +88,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
           `${checkpoint.path}, ${task.typedOn ? 'at the keeper since' : 'fetched'} ${since(checkpoint.atUnixMs)}`,
       ],
       ...(task.earlierAttempts ?? []).map(
-        (one) => [`attempt ${one.attempt}`, earlierText(task, one)] as const,
+        (one) => [`attempt ${one.attempt}`, describeEarlierAttempt(task, one)] as const,
       ),
       ['trace', task.traceparent],
     ],
@@ -109,7 +109,7 @@ function kindText({ attached, fallback, demand, members, bound, node }: TaskDeta
   if (fallback === 'wait') return `${kind}; if its node is lost, it waits for that node`
   // This node may not meet a task's requirements or limits, so such a task restarts on a node that does.
   const otherwise =
-    (needsText(demand) ?? limitsText(demand)) === undefined && !isMacos()
+    (formatTaskRequirements(demand) ?? limitsText(demand)) === undefined && !isMacos()
       ? 'if no other node can run it, it runs here'
       : 'if its node is lost, it starts again on another suitable node'
   return `${kind}; ${fallback === 'local' ? otherwise : 'if no other node can run it to its end, it fails'}`
@@ -125,8 +125,8 @@ function usageText({ usage, runs, array }: TaskDetailView): string | undefined {
   const most = array === undefined ? 'at most' : 'at most for one member'
   return [
     `${duration(cpuMs)} of CPU time${mean}`,
-    mib && `${memoryText(mib)} of memory ${most}`,
-    gpuMib && `${memoryText(gpuMib)} of GPU memory ${most}`,
+    mib && `${formatMemory(mib)} of memory ${most}`,
+    gpuMib && `${formatMemory(gpuMib)} of GPU memory ${most}`,
   ]
     .filter(Boolean)
     .join(', ')

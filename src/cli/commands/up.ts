@@ -4,12 +4,12 @@ import { switchKind } from '../../base/values/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { logOf } from '../detached-node.ts'
-import { remoteText } from '../render/role.ts'
+import { nodeLogPath } from '../detached-node.ts'
+import { describeRemoteExecution } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
 import { allowOnRunningNode } from '../setup/allow.ts'
 import { type SetupOptions, startOrSetUp } from '../setup/first-start.ts'
-import { AT } from './join.ts'
+import { AT_OPTION_HELP } from './join.ts'
 
 const EXIT_INTERRUPTED = 130
 
@@ -45,7 +45,7 @@ export function addUp(cli: Cli, program: Command): void {
       '--join <invite>',
       'set this machine up with three words, the invite in a file, or - for standard input',
     )
-    .option('--at <address>', AT)
+    .option('--at <address>', AT_OPTION_HELP)
     .option('--new', 'set this machine up as the first one of a new mesh')
     .option(
       '--new-key',
@@ -113,7 +113,7 @@ const wordsOf = (settings: ConfigFlags, known: readonly Flag[]): readonly string
 async function upDetached(cli: Cli, words: readonly string[], onReady?: () => Promise<void>): Promise<void> {
   const stop = new AbortController()
   const release = cli.io.onInterrupt(() => stop.abort())
-  const log = logOf(cli.dataDir)
+  const log = nodeLogPath(cli.dataDir)
   try {
     await cli.deps.startDetached(['up', '--json', '--data-dir', cli.dataDir, ...words], log, stop.signal)
   } catch (thrown) {
@@ -191,7 +191,7 @@ async function announce(cli: Cli, ready: StatusView): Promise<void> {
       ['scope', ready.scopeId],
       ['listen', ready.peerAddresses.join(' ')],
       ['http', ready.facadeUrls.join(' ')],
-      ['remote', remoteText(ready)],
+      ['remote', describeRemoteExecution(ready)],
       ...(ready.warnings ?? []).map((warning) => ['warning', warning, 'red'] as const),
     ],
     cli.display,

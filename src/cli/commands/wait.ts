@@ -3,8 +3,8 @@ import type { TaskId } from '../../base/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOf } from '../exit-code.ts'
-import { homeRemarks, staysText } from '../render/files.ts'
-import { awayText, endText } from '../render/task.ts'
+import { formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
+import { formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
 
 export function addWait(cli: Cli, program: Command): void {
   addCommand<{ quiet?: boolean }>(cli, program, 'wait', {
@@ -22,11 +22,11 @@ export function addWait(cli: Cli, program: Command): void {
 }
 
 /** Warns the user if the task's worker or keeper is unreachable. */
-export async function sayIfAway(cli: Cli, id: TaskId): Promise<void> {
+export async function warnIfUnreachable(cli: Cli, id: TaskId): Promise<void> {
   if (cli.json || !cli.io.stderr.isTerminal) return
   const task = await cli.client.task(id)
   const isKeeperAway = task.source === 'note' && task.endedUnixMs === undefined && !task.needsThisNode
-  const away = isKeeperAway ? `its keeper ${task.submitter} is out of reach` : awayText(task)
+  const away = isKeeperAway ? `its keeper ${task.submitter} is out of reach` : formatUnreachableWorker(task)
   if (away !== undefined) await cli.say(`populi: task ${id} waits for its machine: ${away}\n`)
 }
 
@@ -38,11 +38,12 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
     if (!quiet) void progress.follow(found)
     const codes = await Promise.all(
       found.map(async (id) => {
-        if (!quiet) await sayIfAway(cli, id)
+        if (!quiet) await warnIfUnreachable(cli, id)
         const task = await cli.client.wait(id, leave.signal)
         await progress.clear()
-        if (!quiet) await cli.answer(task, (ended) => endText(ended, cli.io.now()))
-        const remarks = quiet || cli.json ? [] : [staysText(task) ?? [], homeRemarks(task)].flat()
+        if (!quiet) await cli.answer(task, (ended) => formatTaskEndSentence(ended, cli.io.now()))
+        const remarks =
+          quiet || cli.json ? [] : [formatPathsKeptOnWorker(task) ?? [], formatDownloadRemarks(task)].flat()
         for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
         return exitCodeOf(task)
       }),

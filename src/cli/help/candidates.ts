@@ -3,28 +3,35 @@
 import { Argument, type Command, type Option } from 'commander'
 import { CORE_CALLS } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
-import { chosenMesh, profilesOf } from '../profiles.ts'
+import { profilesOf, resolveMeshOptions } from '../profiles.ts'
 import { cutText, printable } from '../render/text.ts'
 import { unlessSlow } from '../unless-slow.ts'
-import { type Candidate, commandTexts, subcommandsOf, taskValues, type Values } from './command-text.ts'
+import {
+  type Candidate,
+  type CompletionSource,
+  commandTexts,
+  completeTaskIds,
+  subcommandsOf,
+} from './command-text.ts'
 
 const DESCRIPTION_WIDTH = 65
 
-const machines: Values = async (clientOf) =>
+const machines: CompletionSource = async (clientOf) =>
   (await clientOf(CORE_CALLS).nodes()).map((one) => [one.nodeId, one.status])
 
-const profiles: Values = async (_, io) => profilesOf(io).map(({ profile }) => profile)
+const profiles: CompletionSource = async (_, io) => profilesOf(io).map(({ profile }) => profile)
 
 /** The values that a command has declared, else the choices of the parser, else those that the placeholder implies. */
-function valuesOf(command: Command, taker: Argument | Option): Values {
+function valuesOf(command: Command, taker: Argument | Option): CompletionSource {
   const key = taker instanceof Argument ? taker.name() : (taker.long ?? '')
   const declared = commandTexts.get(command)?.values?.[key]
   if (declared !== undefined) return declared
   if (key === '--profile') return profiles
-  if (taker.parseArg !== undefined && 'choices' in taker.parseArg) return taker.parseArg.choices as Values
+  if (taker.parseArg !== undefined && 'choices' in taker.parseArg)
+    return taker.parseArg.choices as CompletionSource
   const placeholder = taker instanceof Argument ? key : (/[<[](.*)[>\]]/.exec(taker.flags)?.[1] ?? '')
   if (/^(nodes?|machine)$/.test(placeholder)) return machines
-  if (/^(id|task)$/.test(placeholder)) return taskValues(() => true)
+  if (/^(id|task)$/.test(placeholder)) return completeTaskIds(() => true)
   if (/^(file|folder|path|command)$/.test(placeholder)) return 'files'
   return placeholder.includes('|') ? placeholder.split('|') : []
 }
@@ -64,7 +71,10 @@ async function placeAfter(program: Command, words: readonly string[]): Promise<P
   return place
 }
 
-function sourcesAt({ command, operands, takesOptions, open }: Place, typed: string): readonly Values[] {
+function sourcesAt(
+  { command, operands, takesOptions, open }: Place,
+  typed: string,
+): readonly CompletionSource[] {
   const help = command.createHelp()
   const isOption = takesOptions && typed.startsWith('-')
   if (open !== undefined && (open.required || !isOption)) return [valuesOf(command, open)]
@@ -99,7 +109,7 @@ function wordsIn(line: string, env: Cli['io']['env']): readonly string[] {
  * Returns the line `files`, or the line `words` and then one line for each candidate, with a tab before its description.
  * @param line the command line up to the cursor.
  */
-export async function candidates({ io, deps }: Cli, program: Command, line: string): Promise<string> {
+export async function listCompletions({ io, deps }: Cli, program: Command, line: string): Promise<string> {
   const words = wordsIn(line, io.env)
   const typed = words.at(-1) ?? ''
   const place = await placeAfter(program, words.slice(0, -1))
@@ -108,7 +118,7 @@ export async function candidates({ io, deps }: Cli, program: Command, line: stri
     if (source === 'files') return 'files\n'
     const ask = async (): Promise<readonly Candidate[]> =>
       typeof source === 'function'
-        ? source((calls) => deps.connect(chosenMesh(place.given, io).dataDir, calls), io)
+        ? source((calls) => deps.connect(resolveMeshOptions(place.given, io).dataDir, calls), io)
         : source
     for (const candidate of (await unlessSlow(ask())) ?? []) {
       const [value, about] = typeof candidate === 'string' ? [candidate, ''] : candidate

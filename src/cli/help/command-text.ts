@@ -5,7 +5,7 @@ import { type Calls, type Client, CORE_CALLS, type TaskView } from '../../node/c
 import type { CliIo } from '../io.ts'
 
 /** The headings of `populi --help`, in its order. The first two groups must fit on a screen of 24 lines. */
-export const GROUPS = {
+export const HELP_GROUPS = {
   mesh: 'Start and check your mesh',
   run: 'Run commands',
   tasks: 'More about tasks',
@@ -20,14 +20,14 @@ export const GROUPS = {
 export type Candidate = string | readonly [value: string, description: string]
 
 /** The values with which the shell completes an argument. A function that fails or is slow completes nothing. */
-export type Values =
+export type CompletionSource =
   | 'files'
   | readonly Candidate[]
   | ((clientOf: <Of extends Calls>(calls: Of) => Client<Of>, io: CliIo) => Promise<readonly Candidate[]>)
 
 /** Completes the ids of matching tasks, newest first. */
-export const taskValues =
-  (fits: (task: TaskView) => boolean): Values =>
+export const completeTaskIds =
+  (fits: (task: TaskView) => boolean): CompletionSource =>
   async (clientOf) =>
     (await clientOf(CORE_CALLS).tasks())
       .filter(fits)
@@ -36,7 +36,7 @@ export const taskValues =
 
 export interface CommandText {
   /** Every command directly below `populi` has one. */
-  readonly group?: keyof typeof GROUPS
+  readonly group?: keyof typeof HELP_GROUPS
   /** At most 65 characters, so that lists of commands fit into 80 columns. */
   readonly summary: string
   /** Details that `--help` prints after the summary. */
@@ -46,7 +46,7 @@ export interface CommandText {
   /** The options that `--help` shows without `--all`. By default it shows all. */
   readonly usualOptions?: readonly string[]
   /** Completion values, keyed by argument name or `--option`, where the placeholder does not imply them (see candidates.ts). */
-  readonly values?: Readonly<Record<string, Values>>
+  readonly values?: Readonly<Record<string, CompletionSource>>
   /**
    * Command names from other programs, such as `kill`, for "did you mean" hints. Each function converts the user's arguments for this
    * command, or returns `undefined` if they do not fit.
@@ -64,8 +64,8 @@ export const commandTexts = new WeakMap<Command, CommandText>()
 export const COMMON_OPTIONS: readonly (string | undefined)[] = ['--json', '--data-dir', '--profile', '--help']
 
 /** Such as `['populi', 'admin', 'retire']`. */
-export const wordsOf = (command: Command): readonly string[] => [
-  ...(command.parent === null ? [] : wordsOf(command.parent)),
+export const commandWordsOf = (command: Command): readonly string[] => [
+  ...(command.parent === null ? [] : commandWordsOf(command.parent)),
   command.name(),
 ]
 
@@ -82,7 +82,10 @@ export const withSubcommands = (command: Command): readonly Command[] => [
 ]
 
 /** The innermost command that `words` name, and the words after its name. */
-export function descend(command: Command, words: readonly string[]): readonly [Command, readonly string[]] {
+export function resolveSubcommand(
+  command: Command,
+  words: readonly string[],
+): readonly [Command, readonly string[]] {
   const inner = command.commands.find((one) => one.name() === words[0])
-  return inner === undefined ? [command, words] : descend(inner, words.slice(1))
+  return inner === undefined ? [command, words] : resolveSubcommand(inner, words.slice(1))
 }

@@ -1,13 +1,13 @@
 /** The layout of `--help`: commands in groups and before the options, and rare options only with `--all`. */
 import type { Command, Help, Option } from 'commander'
-import { COMMON_OPTIONS, commandTexts, GROUPS, subcommandsOf, wordsOf } from './command-text.ts'
+import { COMMON_OPTIONS, commandTexts, commandWordsOf, HELP_GROUPS, subcommandsOf } from './command-text.ts'
 
 type Item = readonly [term: string, text: string]
 
 /** The subcommands under their headings, in the order of the help. */
 export function groupedCommands(command: Command): readonly (readonly [string, readonly Command[]])[] {
   const groups = Map.groupBy(subcommandsOf(command), (one) => one.helpGroup() || 'Commands')
-  return [...Object.values(GROUPS), 'Commands'].flatMap((title) => {
+  return [...Object.values(HELP_GROUPS), 'Commands'].flatMap((title) => {
     const members = groups.get(title)
     return members === undefined ? [] : [[title, members] as const]
   })
@@ -45,7 +45,7 @@ export function formatHelp(command: Command, help: Help, showsAll: boolean): str
       'Options',
       shown.map((one) => [one.flags, help.optionDescription(one)]),
     ),
-    more === 0 ? '' : `\`${wordsOf(command).join(' ')} --help --all\` shows ${more} more options.`,
+    more === 0 ? '' : `\`${commandWordsOf(command).join(' ')} --help --all\` shows ${more} more options.`,
   ]
   return `${sections.filter((section) => section !== '').join('\n\n')}\n`
 }

@@ -1,7 +1,7 @@
 /** Parses TOML values with the parsers of the CLI options, so that the file and the command line accept the same values. */
 import type { Option } from 'commander'
 import { type CodedError, toCodedError } from '../../base/index.ts'
-import { shownText, switchKind, valueFrom } from '../../base/values/index.ts'
+import { formatValueForError, parseValueOrThrow, switchKind } from '../../base/values/index.ts'
 
 export class OptionValues {
   private readonly invalid: (key: string, got: string, accepts: string) => CodedError
@@ -16,7 +16,7 @@ export class OptionValues {
   value(option: Option, key: string, given: unknown): unknown {
     if (key === 'env') return this.variables(option, given)
     if (!option.required) {
-      const isOn = this.accepted(key, () => valueFrom(switchKind, key, given))
+      const isOn = this.accepted(key, () => parseValueOrThrow(switchKind, key, given))
       return option.negate ? !isOn : isOn
     }
     const texts = 'isList' in option && option.isList ? this.texts(key, given) : [this.text(key, given)]
@@ -67,7 +67,7 @@ export class OptionValues {
 
   /** @param isSecret the value may be a secret, so the error does not repeat it. */
   private text(key: string, given: unknown, isSecret = false): string {
-    const got = isSecret ? '…' : shownText(given)
+    const got = isSecret ? '…' : formatValueForError(given)
     if (['string', 'boolean', 'number'].includes(typeof given)) return String(given)
     throw this.invalid(key, got, 'one text in quotes')
   }

@@ -5,7 +5,7 @@
 
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
-import { shownText } from '../../base/values/index.ts'
+import { formatValueForError } from '../../base/values/index.ts'
 import { isTakenBy, optionName, type TaskEntry, type TaskOption } from '../../node/task-options/index.ts'
 import type { Cli } from '../command.ts'
 import type { TaskFlags } from '../task-request.ts'
@@ -23,7 +23,7 @@ const ARRAY_KINDS = ['array', 'each', 'everywhere']
 const ADDED_TO = ['env', 'envFile', 'secret', 'with', 'keep']
 
 /** @param command used to find out which options were given on the command line. @throws CodedError `project.*` */
-export async function withProject<Options extends TaskFlags>(
+export async function applyProjectOptions<Options extends TaskFlags>(
   cli: Cli,
   command: Command,
   entry: TaskEntry,
@@ -71,7 +71,7 @@ function effectText(
   setup: Setup | undefined,
 ): string | undefined {
   const prepares =
-    isUploaded && setup !== undefined ? [`setup = ${shownText(JSON.stringify(setup.run))}`] : []
+    isUploaded && setup !== undefined ? [`setup = ${formatValueForError(JSON.stringify(setup.run))}`] : []
   const sets = [...options, ...prepares].join(', ')
   const does = [isUploaded ? 'takes its folder along' : '', sets === '' ? '' : `sets ${sets}`].filter(Boolean)
   return does.length === 0 ? undefined : `${path} ${does.join(' and ')}`

@@ -3,7 +3,7 @@ import { statSync } from 'node:fs'
 import { isAbsolute, relative, resolve, sep } from 'node:path'
 import type { Option } from 'commander'
 import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
-import { nearest, shownText } from '../../base/values/index.ts'
+import { findClosestWord, formatValueForError } from '../../base/values/index.ts'
 import { OptionValues } from './option-values.ts'
 
 /** The shell command that prepares the worker's copy of the folder, and the files whose changes trigger a rerun. */
@@ -49,7 +49,10 @@ export class ProjectReader {
       const name = option.attributeName()
       options[name] = this.values.value(option, key, given)
       const names = Object.keys(Object(given)).map((variable) => `env.${variable}`)
-      shown.set(name, key === 'env' ? names.join(', ') : `${key} = ${shownText(JSON.stringify(given))}`)
+      shown.set(
+        name,
+        key === 'env' ? names.join(', ') : `${key} = ${formatValueForError(JSON.stringify(given))}`,
+      )
     }
     return { options, shown, setup: this.setup(run, when) }
   }
@@ -96,10 +99,10 @@ export class ProjectReader {
   private setup(run: unknown, when: unknown): Setup | undefined {
     if (run === undefined) {
       if (when === undefined) return undefined
-      throw this.invalid(SETUP_WHEN, shownText(when), 'setup as well, such as setup = "uv sync"')
+      throw this.invalid(SETUP_WHEN, formatValueForError(when), 'setup as well, such as setup = "uv sync"')
     }
     if (typeof run !== 'string' || run.trim() === '')
-      throw this.invalid(SETUP, shownText(run), 'a shell command, such as "uv sync"')
+      throw this.invalid(SETUP, formatValueForError(run), 'a shell command, such as "uv sync"')
     return {
       run,
       when: when === undefined ? [] : this.values.texts(SETUP_WHEN, when).map((one) => this.fileInside(one)),
@@ -127,7 +130,7 @@ export class ProjectReader {
 
   private unknown(key: string): CodedError {
     const known = [...this.known.keys(), SETUP, SETUP_WHEN].sort()
-    const meant = nearest(key, known)
+    const meant = findClosestWord(key, known)
     return new CodedError('project.unknown_option', {
       path: this.path,
       key,

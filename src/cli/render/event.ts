@@ -1,6 +1,6 @@
 /** Prints an event on one line: time, type, node, description, reason and details. */
 import { EVENT_TYPES } from '../../base/index.ts'
-import { localIsoText } from '../../base/values/index.ts'
+import { formatLocalIso } from '../../base/values/index.ts'
 import type { NodeEvent } from '../../node/control/index.ts'
 import type { Colour, Paint } from './paint.ts'
 import { printable } from './text.ts'
@@ -34,7 +34,7 @@ export function renderEvent(event: NodeEvent, paint: Paint): string {
   )
   const why = reason === undefined ? '' : ` (${reason})`
   return [
-    paint('dim', localIsoText(atUnixMs)),
+    paint('dim', formatLocalIso(atUnixMs)),
     colour === undefined ? name : paint(colour, name),
     printable(node ?? '-').padEnd(NODE_WIDTH),
     printable(`${eventSentence(type)}${why}`),

@@ -1,16 +1,16 @@
 /** Describes the uploads and downloads of commands. */
 
 import { relative } from 'node:path'
-import { commandLine, LIMITS, SIZE_UNITS, sizeText } from '../../base/index.ts'
+import { commandLine, formatSize, LIMITS, SIZE_UNITS } from '../../base/index.ts'
 import type {
   DownloadStateView,
-  FilesMoved,
-  LeftOutView,
+  ExcludedPathView,
+  FileTransferProgress,
   RunRequest,
   TaskView,
 } from '../../node/control/index.ts'
 import { printable } from './text.ts'
-import { ago, duration, milliseconds, moment } from './time.ts'
+import { ago, duration, formatMilliseconds, moment } from './time.ts'
 
 interface Size {
   readonly files: number
@@ -27,21 +27,22 @@ const day = (unixMs: number): string => moment(unixMs).slice(0, 10)
 const count = (files: number): string => (files === 1 ? '1 file' : `${files} files`)
 
 /** Such as `a, b, c and 2 more`. @param total how many there are, if the list has only some. */
-export function namedText(paths: readonly string[], total = paths.length): string {
+export function formatTruncatedList(paths: readonly string[], total = paths.length): string {
   const named = paths.slice(0, NAMED_MAX).map(printable)
   return `${named.join(', ')}${total > named.length ? ` and ${total - named.length} more` : ''}`
 }
 
 /** Such as `3 files (1.2 GB)`. */
-export const countedText = ({ files, bytes }: Size): string => `${count(files)} (${sizeText(bytes)})`
+export const formatFileCountAndSize = ({ files, bytes }: Size): string =>
+  `${count(files)} (${formatSize(bytes)})`
 
 /**
  * Describes the uploaded and the excluded files, so that nobody has to guess why a file is missing on the worker.
  * @param start the user's current subfolder, to which `--with` is relative.
  */
-export function formatUpload(folder: Size & { leftOut: readonly LeftOutView[] }, start = ''): string {
+export function formatUpload(folder: Size & { leftOut: readonly ExcludedPathView[] }, start = ''): string {
   const { files, bytes, leftOut } = folder
-  const uploaded = `${count(files)} (${sizeText(bytes)}) ${files === 1 ? 'goes' : 'go'} along`
+  const uploaded = `${count(files)} (${formatSize(bytes)}) ${files === 1 ? 'goes' : 'go'} along`
   if (leftOut.length === 0) return uploaded
   const named = mostMissed(leftOut).map((one) => leftOutText(one, start))
   const more = leftOut.length - named.length
@@ -49,8 +50,8 @@ export function formatUpload(folder: Size & { leftOut: readonly LeftOutView[] },
 }
 
 /** Picks the excluded paths that users are most likely to need: the largest first, machine-specific ones last. */
-function mostMissed(leftOut: readonly LeftOutView[]): readonly LeftOutView[] {
-  const weightOf = ({ because, bytes = Number.MAX_VALUE }: LeftOutView): number =>
+function mostMissed(leftOut: readonly ExcludedPathView[]): readonly ExcludedPathView[] {
+  const weightOf = ({ because, bytes = Number.MAX_VALUE }: ExcludedPathView): number =>
     because === 'machine' ? -1 / (bytes + 1) : bytes
   const chosen = new Set(
     leftOut.toSorted((one, other) => weightOf(other) - weightOf(one)).slice(0, LEFT_OUT_NAMED_MAX),
@@ -58,12 +59,12 @@ function mostMissed(leftOut: readonly LeftOutView[]): readonly LeftOutView[] {
   return leftOut.filter((one) => chosen.has(one))
 }
 
-function leftOutText({ path, bytes, because, by, madeOn }: LeftOutView, start: string): string {
+function leftOutText({ path, bytes, because, by, madeOn }: ExcludedPathView, start: string): string {
   const takes = `\`--with ${printable(commandLine([relative(`/${start}`, `/${path}`)]))}\` uploads it`
   const ignored =
     madeOn === undefined
       ? `${by === undefined ? 'second versions of results' : `${printable(by)} names it`}, ${takes}`
-      : `results${madeOn.length === 0 ? '' : ` made on ${namedText(madeOn)}`}, ${takes} to another machine`
+      : `results${madeOn.length === 0 ? '' : ` made on ${formatTruncatedList(madeOn)}`}, ${takes} to another machine`
   const why = {
     machine: by === undefined ? undefined : by === '--keep' ? 'each machine keeps its own' : 'a cache',
     ignored,
@@ -71,12 +72,14 @@ function leftOutText({ path, bytes, because, by, madeOn }: LeftOutView, start: s
     special: 'neither a file nor a folder',
     name: 'its name is not valid UTF-8',
   }[because]
-  const about = [bytes === undefined ? undefined : sizeText(bytes), why].filter((part) => part !== undefined)
+  const about = [bytes === undefined ? undefined : formatSize(bytes), why].filter(
+    (part) => part !== undefined,
+  )
   return `${printable(path)}${about.length === 0 ? '' : ` (${about.join('; ')})`}`
 }
 
 /** Warnings about ways in which a task's uploaded files may differ from what the user expects. */
-export function sentWarnings(
+export function formatUploadWarnings(
   { warnings = [] }: { warnings?: readonly string[] | undefined },
   request: RunRequest | undefined,
 ): string[] {
@@ -91,25 +94,25 @@ export function sentWarnings(
 }
 
 /** Warns that some files did not fit into the snapshot store, which matters if the task starts later. */
-export function unsavedText({ unsaved }: { unsaved?: Size | undefined }): string | undefined {
+export function formatSnapshotSpaceWarning({ unsaved }: { unsaved?: Size | undefined }): string | undefined {
   if (unsaved === undefined) return undefined
-  return `the store has no space for ${countedText(unsaved)} of the snapshot, so do not change ${unsaved.files === 1 ? 'it' : 'them'} before the upload; it takes ${sizeText(LIMITS.storedAtOnceBytesMax)} at a time, and at most a tenth of the disk and half of its free space`
+  return `the store has no space for ${formatFileCountAndSize(unsaved)} of the snapshot, so do not change ${unsaved.files === 1 ? 'it' : 'them'} before the upload; it takes ${formatSize(LIMITS.storedAtOnceBytesMax)} at a time, and at most a tenth of the disk and half of its free space`
 }
 
 /** Such as `to attic: 5.7 of 9.4 GB, 31 of 240 files, 112 MB/s, 33 s left`. */
-export function movedText(
-  { way, files, filesTotal, bytes, bytesTotal }: FilesMoved,
+export function formatTransferProgress(
+  { way, files, filesTotal, bytes, bytesTotal }: FileTransferProgress,
   node: string | undefined,
   bytesPerSecond: number,
 ): string {
   const where = way === 'out' ? `to ${node ?? 'the worker'}` : `from ${node ?? 'the worker'}`
   const left = bytesPerSecond > 0 ? Math.ceil((bytesTotal - bytes) / bytesPerSecond) : undefined
-  const speed = left === undefined ? '' : `, ${sizeText(bytesPerSecond)}/s, ${duration(left * 1000)} left`
+  const speed = left === undefined ? '' : `, ${formatSize(bytesPerSecond)}/s, ${duration(left * 1000)} left`
   return `${where}: ${partOf(bytes, bytesTotal)}, ${files} of ${count(filesTotal)}${speed}`
 }
 
 /** Such as `1 file (4.1 GB) came from attic in 41 s`. @param here this machine's part in the copy, if it has one. */
-export function copiedText(
+export function formatCopySummary(
   {
     files,
     bytes,
@@ -124,12 +127,12 @@ export function copiedText(
     return `${count(unchanged)} on ${to} ${unchanged === 1 ? 'is' : 'are'} up to date`
   const ways = { receives: `came from ${from}`, sends: `went to ${to}` }
   const way = here === undefined ? `went from ${from} to ${to}` : ways[here]
-  return `${count(files)} (${sizeText(bytes)}) ${way} in ${ms < 1000 ? milliseconds(ms) : duration(Math.round(ms / 1000) * 1000)}${unchanged === 0 ? '' : `; ${unchanged} unchanged`}`
+  return `${count(files)} (${formatSize(bytes)}) ${way} in ${ms < 1000 ? formatMilliseconds(ms) : duration(Math.round(ms / 1000) * 1000)}${unchanged === 0 ? '' : `; ${unchanged} unchanged`}`
 }
 
 /** Such as `5.7 of 9.4 GB`: both sizes use the unit of `total`. */
 function partOf(bytes: number, total: number): string {
-  const whole = sizeText(total)
+  const whole = formatSize(total)
   const unit = whole.slice(whole.lastIndexOf(' ') + 1)
   const power = (SIZE_UNITS as readonly string[]).indexOf(unit) + 1
   const part = bytes / 1000 ** power
@@ -137,13 +140,13 @@ function partOf(bytes: number, total: number): string {
 }
 
 /** Describes the downloaded results: `3 files (1.2 GB) came home: a, b, c`. @param now if given, the age of the download is added: `came home 3 h ago`. */
-export function homeText({ folder, typedOn }: TaskView, now?: number): string | undefined {
+export function formatDownloadSummary({ folder, typedOn }: TaskView, now?: number): string | undefined {
   if (folder?.home?.state !== 'home' || folder.home.files === 0) return undefined
   const { files, bytes, names, atUnixMs } = folder.home
   const came = folder.isCopy ? `reached the keeper for ${typedOn}` : 'came home'
   const passedMs = now === undefined || atUnixMs === undefined ? 0 : now - atUnixMs
   const when = passedMs < MINUTE_MS ? '' : ` ${ago(passedMs)}`
-  return `${count(files)} (${sizeText(bytes)}) ${came}${when}: ${namedText(names, files)}`
+  return `${count(files)} (${formatSize(bytes)}) ${came}${when}: ${formatTruncatedList(names, files)}`
 }
 
 const BESIDE: Readonly<Record<string, string>> = {
@@ -159,12 +162,15 @@ const STAYS: Readonly<Record<string, string>> = {
 }
 
 /** Names the caches that the command has written into. @param withKept also the paths of `--keep`, which the user knows about. */
-export function staysText({ taskId, node, folder }: TaskView, withKept = false): string | undefined {
+export function formatPathsKeptOnWorker(
+  { taskId, node, folder }: TaskView,
+  withKept = false,
+): string | undefined {
   const paths = (folder?.stays ?? []).flatMap(({ path, because }) =>
     because === 'machine' || (withKept && because === 'kept') ? [path] : [],
   )
   if (paths.length === 0) return undefined
-  return `${namedText(paths)} ${paths.length === 1 ? 'stays' : 'stay'} on ${node} for the next command; \`populi cp ${taskId}:PATH .\` fetches from there`
+  return `${formatTruncatedList(paths)} ${paths.length === 1 ? 'stays' : 'stay'} on ${node} for the next command; \`populi cp ${taskId}:PATH .\` fetches from there`
 }
 
 function conflictRemarks({ beside, moreBeside, refused = [], merged = [] }: DownloadStateView): string[] {
@@ -177,21 +183,21 @@ function conflictRemarks({ beside, moreBeside, refused = [], merged = [] }: Down
     )
   if (collisions.length > 0)
     remarks.push(
-      `several commands have written ${namedText([...new Set(collisions.map(({ path }) => path))])} in copies of their own, so the other versions lie beside: ${namedText(collisions.map(({ as }) => as))}; with \`--shared-folder\`, the members of an array on one machine use one copy`,
+      `several commands have written ${formatTruncatedList([...new Set(collisions.map(({ path }) => path))])} in copies of their own, so the other versions lie beside: ${formatTruncatedList(collisions.map(({ as }) => as))}; with \`--shared-folder\`, the members of an array on one machine use one copy`,
     )
   if (merged.length > 0)
-    remarks.push(`lines that were appended at the same time are merged in ${namedText(merged)}`)
+    remarks.push(`lines that were appended at the same time are merged in ${formatTruncatedList(merged)}`)
   if (moreBeside !== undefined)
     remarks.push(`${moreBeside} more results lie beside files of yours, with \`.from-\` in their names`)
   if (refused.length > 0)
     remarks.push(
-      `not downloaded, because no other machine may write into a repository or a data directory: ${namedText(refused)}`,
+      `not downloaded, because no other machine may write into a repository or a data directory: ${formatTruncatedList(refused)}`,
     )
   return remarks
 }
 
 /** Remarks on the files of a finished task, such as conflicts and pending downloads, one sentence each. */
-export function homeRemarks(task: TaskView): readonly string[] {
+export function formatDownloadRemarks(task: TaskView): readonly string[] {
   const { taskId, node = 'the worker', folder } = task
   const { home, checkpoint, stays = [], unfetched } = folder ?? {}
   const remarks = stays.flatMap(({ path, because }) => {
@@ -203,11 +209,11 @@ export function homeRemarks(task: TaskView): readonly string[] {
   remarks.push(...(folder?.warnings ?? []).map(printable))
   if (unfetched !== undefined)
     remarks.push(
-      `${unfetched.node} keeps ${countedText(unfetched)} that the command has made; \`populi files ${taskId} --get\` brings ${unfetched.files === 1 ? 'it' : 'them'}`,
+      `${unfetched.node} keeps ${formatFileCountAndSize(unfetched)} that the command has made; \`populi files ${taskId} --get\` brings ${unfetched.files === 1 ? 'it' : 'them'}`,
     )
   if (checkpoint?.home !== undefined && home?.state !== 'home')
     remarks.push(
-      `its checkpoints came home: ${namedText(checkpoint.home.names, checkpoint.home.files)}; \`populi retry ${taskId}\` begins with them`,
+      `its checkpoints came home: ${formatTruncatedList(checkpoint.home.names, checkpoint.home.files)}; \`populi retry ${taskId}\` begins with them`,
       ...conflictRemarks(checkpoint.home),
     )
   return home === undefined ? remarks : [...conflictRemarks(home), ...remarks, ...resultRemarks(task, home)]
@@ -221,13 +227,13 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   const remarks: string[] = []
   if (stayed.length > 0 && task.folder?.deletes)
     remarks.push(
-      `the command deleted ${namedText(stayed)}, but \`--delete\` spares files that were changed here, and those that steer populi or git`,
+      `the command deleted ${formatTruncatedList(stayed)}, but \`--delete\` spares files that were changed here, and those that steer populi or git`,
     )
   else if (stayed.length > 0)
     remarks.push(
-      `the command deleted ${namedText(stayed)}; here ${stayed.length === 1 ? 'it is' : 'they are'} kept, and \`--delete\` would delete ${stayed.length === 1 ? 'it' : 'them'}`,
+      `the command deleted ${formatTruncatedList(stayed)}; here ${stayed.length === 1 ? 'it is' : 'they are'} kept, and \`--delete\` would delete ${stayed.length === 1 ? 'it' : 'them'}`,
     )
-  const kept = countedText(home)
+  const kept = formatFileCountAndSize(home)
   if (state === 'kept' && files > 0)
     remarks.push(
       `${node} keeps ${kept}${endedUnixMs === undefined ? '' : ` until ${day(endedUnixMs + LIMITS.cancelledResultsKeptMs)}`}; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'}`,

@@ -2,30 +2,30 @@
 
 export { eventSentence } from './event.ts'
 export {
-  copiedText,
+  formatCopySummary,
+  formatDownloadRemarks,
+  formatDownloadSummary,
+  formatPathsKeptOnWorker,
+  formatTruncatedList,
   formatUpload,
-  homeRemarks,
-  homeText,
-  namedText,
-  sentWarnings,
-  staysText,
+  formatUploadWarnings,
 } from './files.ts'
-export { isTroubled, linkText, ordersOf, shortName } from './node.ts'
+export { formatActiveOrders, hasLinkProblem, linkText, shortenGpuName } from './node.ts'
 export { orderText } from './order.ts'
 export { type Colour, type Paint, paintFor, type Span } from './paint.ts'
-export { limitsText, needsText } from './requirements.ts'
-export { lines } from './switches.ts'
+export { formatTaskRequirements, limitsText } from './requirements.ts'
+export { joinPrintableLines } from './switches.ts'
 export { type Column, renderFields, renderTable } from './table.ts'
 export {
-  awayText,
-  type EarlierView,
-  earlierText,
-  leftText,
-  outcome,
+  describeEarlierAttempt,
+  type EarlierAttemptView,
+  formatLeftoverProcesses,
+  formatReasonSentence,
+  formatTaskOutcome,
+  formatUnreachableWorker,
   reasonText,
   refuseGroup,
-  sentenceOf,
   stateColour,
 } from './task.ts'
-export { capital, cutText, listed, printable, sentencesOf, textWidth } from './text.ts'
-export { ago, clocksText } from './time.ts'
+export { capitalizeFirst, cutText, formatErrorSentences, joinWithAnd, printable, textWidth } from './text.ts'
+export { ago, formatNodeClockSkews } from './time.ts'

@@ -1,9 +1,9 @@
 /** Describes a machine for people, in the same words in `nodes` and `top`. */
 import type { NodeView } from '../../node/control/index.ts'
-import { milliseconds, moment } from './time.ts'
+import { formatMilliseconds, moment } from './time.ts'
 
 /** Such as `maintenance until 17:30`; `undefined` when no order is in force. */
-export function ordersOf({ orders }: NodeView): string | undefined {
+export function formatActiveOrders({ orders }: NodeView): string | undefined {
   const { quarantined, retired, maintenance, maintenanceUntilUnixMs: until, isFollowed } = orders
   const end = until === undefined ? '' : ` until ${moment(until)}`
   const held = [
@@ -20,14 +20,14 @@ export function ordersOf({ orders }: NodeView): string | undefined {
 export function linkText(node: NodeView): string | undefined {
   const { link } = node
   if (link === undefined) return undefined
-  const path = `${link.path ?? 'none'}${isTroubled(node) ? '!' : ''}`
-  const rtt = link.rttMs === undefined || link.path === undefined ? '' : ` ${milliseconds(link.rttMs)}`
+  const path = `${link.path ?? 'none'}${hasLinkProblem(node) ? '!' : ''}`
+  const rtt = link.rttMs === undefined || link.path === undefined ? '' : ` ${formatMilliseconds(link.rttMs)}`
   return `${path}${rtt}${link.losesLong === true ? ', loses long messages: MTU?' : ''}`
 }
 
 /** `--json` and `populi events` show what the problem is. */
-export const isTroubled = ({ link }: NodeView): boolean =>
+export const hasLinkProblem = ({ link }: NodeView): boolean =>
   link?.fault !== undefined || link?.downgradedFrom !== undefined || link?.losesLong === true
 
 /** A GPU's name without vendor and brand prefixes. */
-export const shortName = (name: string): string => name.replace(/^(NVIDIA |GeForce |Tesla )+/, '')
+export const shortenGpuName = (name: string): string => name.replace(/^(NVIDIA |GeForce |Tesla )+/, '')

@@ -1,11 +1,12 @@
 import type { OrderView } from '../../node/control/index.ts'
-import { listed } from './text.ts'
+import { joinWithAnd } from './text.ts'
 import { moment } from './time.ts'
 
 /** Describes the effect of an order, and where it is in force. */
 export function orderText(order: OrderView): string {
   const { confirmed = [], unconfirmed = [] } = order
-  const have = (names: readonly string[]): string => `${listed(names)} ${names.length === 1 ? 'has' : 'have'}`
+  const have = (names: readonly string[]): string =>
+    `${joinWithAnd(names)} ${names.length === 1 ? 'has' : 'have'}`
   const scope =
     unconfirmed.length === 0
       ? ''

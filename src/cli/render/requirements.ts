@@ -1,14 +1,14 @@
 /** Describes the hardware that a task needs, and its limits. */
-import { type Demand, memoryText, type Resources } from '../../base/index.ts'
+import { type Demand, formatMemory, type Resources } from '../../base/index.ts'
 
 /** Such as `2 GPUs, 20 GiB free each, joined by NVLink; 8 cores`; `undefined` when the task has no special needs. */
-export function needsText({ resources = {} }: Demand): string | undefined {
+export function formatTaskRequirements({ resources = {} }: Demand): string | undefined {
   const { cpus, cores, memory_mib: mib, labels = [], paths = [], image } = resources
   const needs = [
     image === undefined ? undefined : `image ${image}`,
     gpusText(resources),
     cores === undefined ? undefined : `${coresText(cores)} reserved`,
-    mib === undefined ? undefined : `${memoryText(mib)} of memory reserved`,
+    mib === undefined ? undefined : `${formatMemory(mib)} of memory reserved`,
     cpus === undefined ? undefined : coresText(cpus),
     labels.length === 0 ? undefined : `${labels.length === 1 ? 'label' : 'labels'} ${labels.join(', ')}`,
     paths.length === 0 ? undefined : `${paths.length === 1 ? 'path' : 'paths'} ${paths.join(', ')}`,
@@ -22,7 +22,7 @@ function gpusText(resources: Resources): string | undefined {
   return [
     `${gpus} ${gpus === 1 ? 'GPU' : 'GPUs'}${share_gpu === true ? ', shared' : ''}`,
     ...(resources.gpu_kind === undefined ? [] : [`kind ${resources.gpu_kind}`]),
-    ...(vram === undefined ? [] : [`${memoryText(vram)} free${gpus === 1 ? '' : ' each'}`]),
+    ...(vram === undefined ? [] : [`${formatMemory(vram)} free${gpus === 1 ? '' : ' each'}`]),
     ...(same_nvlink === true ? ['joined by NVLink'] : []),
     ...(min_driver === undefined ? [] : [`driver ${min_driver}`]),
     ...(min_cuda === undefined ? [] : [`CUDA ${min_cuda}`]),
@@ -32,7 +32,7 @@ function gpusText(resources: Resources): string | undefined {
 /** Such as `8 GiB of memory, 4 cores`; `undefined` when the task has no limits. */
 export function limitsText({ resources = {} }: Demand): string | undefined {
   const { max_memory_mib: mib, max_cores: cores } = resources
-  const limits = [mib && `${memoryText(mib)} of memory`, cores && coresText(cores)]
+  const limits = [mib && `${formatMemory(mib)} of memory`, cores && coresText(cores)]
   return limits.filter((limit) => limit !== undefined).join(', ') || undefined
 }
 

@@ -9,21 +9,25 @@ export interface Membership {
 }
 
 /** Such as `worker until 2026-12-27 08:00 UTC`. */
-export const roleText = ({ role, untilUnixMs }: Membership): string => `${role}${endText(untilUnixMs)}`
+export const roleText = ({ role, untilUnixMs }: Membership): string =>
+  `${role}${formatExpirySuffix(untilUnixMs)}`
 
 /** Such as ` until 2026-12-27 08:00 UTC`; empty if there is no expiry. */
-export const endText = (untilUnixMs: number | undefined): string =>
+export const formatExpirySuffix = (untilUnixMs: number | undefined): string =>
   untilUnixMs === undefined ? '' : ` until ${moment(untilUnixMs)}`
 
 /** Such as `as a worker`. */
 export const formatRole = (role: Role): string => `as ${role === 'admin' ? 'an' : 'a'} ${role}`
 
 /** The default membership is the admin role without an expiry. */
-export const isUsual = ({ role, untilUnixMs }: Membership): boolean =>
+export const isPermanentAdmin = ({ role, untilUnixMs }: Membership): boolean =>
   role === 'admin' && untilUnixMs === undefined
 
 /** The work that this machine does for the others, as `up` and `status` show it. */
-export function remoteText({ remoteExecute, role }: Pick<StatusView, 'remoteExecute' | 'role'>): string {
+export function describeRemoteExecution({
+  remoteExecute,
+  role,
+}: Pick<StatusView, 'remoteExecute' | 'role'>): string {
   const { enabled, reason } = remoteExecute
   if (enabled) return 'on: this machine runs tasks of your other machines'
   if (reason === 'worker_runs_no_commands')

@@ -1,8 +1,8 @@
 import type { SwitchChange, SwitchesView, SwitchName } from '../../node/control/index.ts'
 import type { Paint } from './paint.ts'
 import { type Column, renderTable } from './table.ts'
-import { listed, printable } from './text.ts'
-import { milliseconds } from './time.ts'
+import { joinWithAnd, printable } from './text.ts'
+import { formatMilliseconds } from './time.ts'
 
 const WHILE_OFF: Readonly<Record<SwitchName, string>> = {
   remote: 'this machine neither uses other machines nor works for them',
@@ -21,7 +21,7 @@ const WHILE_ON: Readonly<Record<SwitchName, string>> = {
 }
 
 /** Renders each non-empty text on its own line. */
-export const lines = (...texts: readonly (string | false | undefined)[]): string =>
+export const joinPrintableLines = (...texts: readonly (string | false | undefined)[]): string =>
   texts.map((text) => (text ? `${printable(text)}\n` : '')).join('')
 
 export function switchesTable(switches: SwitchesView['switches'], paint: Paint): string {
@@ -31,21 +31,21 @@ export function switchesTable(switches: SwitchesView['switches'], paint: Paint):
     { title: 'EFFECT', cell: ({ name, on }) => (on ? WHILE_ON : WHILE_OFF)[name] },
   ]
   const off = switches.filter(({ on }) => !on)
-  const causes = off.map(({ name, because }) => `\`${name}\` is off, because ${listed(because)}.`)
+  const causes = off.map(({ name, because }) => `\`${name}\` is off, because ${joinWithAnd(because)}.`)
   const how = off.length > 0 && '`populi switch NAME on` turns a switch on, unless a setting keeps it off.'
-  return renderTable(columns, switches, { paint, width: undefined }) + lines(...causes, how)
+  return renderTable(columns, switches, { paint, width: undefined }) + joinPrintableLines(...causes, how)
 }
 
-export function changeText(
+export function describeSwitchChange(
   { name, on, now, everywhere }: SwitchChange,
   { switches, told, isOffEverywhere, nodeRuns }: SwitchesView & { readonly nodeRuns: boolean },
 ): string {
   const because = switches.find((one) => one.name === name)?.because ?? []
-  const afterOn = because.length === 0 ? 'is on' : `stays off, because ${listed(because)}`
+  const afterOn = because.length === 0 ? 'is on' : `stays off, because ${joinWithAnd(because)}`
   const tasks = now
     ? 'Remote tasks that run are being ended.'
     : 'Remote tasks that run may finish; --now ends them.'
-  return lines(
+  return joinPrintableLines(
     `The switch \`${name}\` ${on ? afterOn : `is off: ${WHILE_OFF[name]}`}.`,
     !nodeRuns && 'The node is not running, so this counts from its next start.',
     ...(told === undefined ? [] : toldLines(told, on)),
@@ -61,8 +61,8 @@ export function changeText(
 function toldLines({ machines, tookMs }: NonNullable<SwitchesView['told']>, on: boolean): readonly string[] {
   const obeyed = machines.filter(({ outcome }) => outcome === 'obeyed').map(({ node }) => node)
   const done = on
-    ? `The order is lifted on ${listed(obeyed)}. A switch that was turned off on a machine itself stays off.`
-    : `It is off on ${listed(obeyed)} as well, after ${milliseconds(tookMs)}.`
+    ? `The order is lifted on ${joinWithAnd(obeyed)}. A switch that was turned off on a machine itself stays off.`
+    : `It is off on ${joinWithAnd(obeyed)} as well, after ${formatMilliseconds(tookMs)}.`
   const others = machines.flatMap(({ node, outcome, error }) => {
     if (outcome === 'away') return [`${node} is away, and will follow when it is back.`]
     if (outcome === 'too_old') return [`${node} cannot follow until populi is updated there.`]

@@ -1,13 +1,13 @@
 /** Describes what happens to the lease authority when voters are expelled. */
 import type { ExpulsionPlanView } from '../../node/control/index.ts'
-import { listed } from './text.ts'
+import { joinWithAnd } from './text.ts'
 import { duration, moment } from './time.ts'
 
 type Votes = Pick<ExpulsionPlanView, 'votes' | 'missingVoters' | 'takeover'>
 type Takeover = NonNullable<ExpulsionPlanView['takeover']>
 
 /** The text shown before the expulsion. @param expelled the names of the machines to expel. */
-export function votesPlan(votes: Votes, expelled: readonly string[], now: number): string | false {
+export function describeTakeoverPlan(votes: Votes, expelled: readonly string[], now: number): string | false {
   const { takeover } = votes
   if (takeover === undefined) return missingText(votes, expelled)
   if (takeover.by === undefined) return nobodyText(takeover, expelled)
@@ -19,7 +19,11 @@ export function votesPlan(votes: Votes, expelled: readonly string[], now: number
 }
 
 /** The text shown after the expulsion. */
-export function votesOutcome(votes: Votes, expelled: readonly string[], now: number): string | false {
+export function describeTakeoverOutcome(
+  votes: Votes,
+  expelled: readonly string[],
+  now: number,
+): string | false {
   const { takeover } = votes
   if (takeover === undefined) return missingText(votes, expelled)
   if (takeover.by === undefined) return nobodyText(takeover, expelled)
@@ -28,7 +32,7 @@ export function votesOutcome(votes: Votes, expelled: readonly string[], now: num
 }
 
 function lossText({ voters, lostVoters }: Takeover): string {
-  const names = listed(lostVoters)
+  const names = joinWithAnd(lostVoters)
   if (voters.length === 1) return `${names} had the only vote`
   return `${names} had ${lostVoters.length} of ${voters.length} votes`
 }
@@ -39,7 +43,7 @@ function waivers({ silent, lostVoters, waitMs }: Takeover, now: number): readonl
     ...(silent.length === 0
       ? []
       : [
-          `${listed(silent)} cannot be reached. Until ${it} can, ${it} may still obey ${listed(lostVoters)} and run tasks that start again elsewhere.`,
+          `${joinWithAnd(silent)} cannot be reached. Until ${it} can, ${it} may still obey ${joinWithAnd(lostVoters)} and run tasks that start again elsewhere.`,
         ]),
     ...(waitMs === 0
       ? []
@@ -50,7 +54,7 @@ function waivers({ silent, lostVoters, waitMs }: Takeover, now: number): readonl
 }
 
 function nobodyText({ silent }: Takeover, expelled: readonly string[]): string {
-  const where = silent.length === 0 ? 'a machine that has one' : listed(silent)
+  const where = silent.length === 0 ? 'a machine that has one' : joinWithAnd(silent)
   return `No machine that can be reached has a copy of the leases. If no leases are granted any more, run \`populi expel ${expelled.join(' ')}\` on ${where}.`
 }
 
@@ -59,5 +63,5 @@ function missingText({ votes, missingVoters }: Votes, expelled: readonly string[
   const start =
     'More than half of the voters cannot be reached. Until enough of them are back, no leases are granted, tasks of `populi submit` wait, and no machine can join.'
   if (missingVoters.length === 0) return start
-  return `${start} If ${listed(missingVoters)} will not come back, run \`populi expel ${[...expelled, ...missingVoters].join(' ')}\`.`
+  return `${start} If ${joinWithAnd(missingVoters)} will not come back, run \`populi expel ${[...expelled, ...missingVoters].join(' ')}\`.`
 }

@@ -2,8 +2,8 @@
 
 import { CodedError, isLimitBlocker, REASONS } from '../../base/index.ts'
 import type { TaskDetailView, TaskState, TaskView } from '../../node/control/index.ts'
-import { inShell, mayNeedShell } from '../shell-command.ts'
-import { countedText, homeText } from './files.ts'
+import { mayNeedShell, wrapInShell } from '../shell-command.ts'
+import { formatDownloadSummary, formatFileCountAndSize } from './files.ts'
 import type { Colour } from './paint.ts'
 import { printableLines } from './text.ts'
 import { duration, moment } from './time.ts'
@@ -25,7 +25,7 @@ export function stateColour(state: TaskState): Colour {
 }
 
 /** How the task ended; `undefined` while it is unfinished. */
-export function outcome(task: TaskView): string | undefined {
+export function formatTaskOutcome(task: TaskView): string | undefined {
   if (task.error !== undefined) return task.error
   if (task.signal !== undefined) return `ended by ${task.signal}`
   if (task.exitCode !== undefined) return `exit code ${task.exitCode}`
@@ -33,29 +33,29 @@ export function outcome(task: TaskView): string | undefined {
 }
 
 /** Says since when the worker of a bound task has been unreachable. */
-export const awayText = ({ awaySinceUnixMs: since, node }: TaskView): string | undefined =>
+export const formatUnreachableWorker = ({ awaySinceUnixMs: since, node }: TaskView): string | undefined =>
   since === undefined ? undefined : `${node} has been out of reach since ${moment(since)}`
 
 /** Such as `81 failed on attic: exit code 3`, for the end of a sentence. */
-export function endOf(task: TaskView): string {
+export function formatTaskEndClause(task: TaskView): string {
   const where = task.node === undefined ? '' : ` on ${task.node}`
-  const how = outcome(task)
+  const how = formatTaskOutcome(task)
   const end = how === undefined || how === task.state ? '' : `: ${printableLines(how)}`
   return `${task.taskId} ${task.state}${where}${end}`
 }
 
 /** Such as `82 on attic, 83 on desk`; `undefined` unless the task has several machines. */
-export const membersText = ({ members = [] }: TaskView): string | undefined =>
+export const formatGroupMembers = ({ members = [] }: TaskView): string | undefined =>
   members.map(({ taskId, node }) => `${taskId} on ${node}`).join(', ') || undefined
 
 /** @throws CodedError `task.is_group` if the task is a group. The error lists the tasks in the group. */
 export function refuseGroup(task: TaskView): void {
-  const members = membersText(task)
+  const members = formatGroupMembers(task)
   if (members !== undefined) throw new CodedError('task.is_group', { taskId: task.taskId, members })
 }
 
 /** A hint for a known mistake in the command of the task; `undefined` when there is none. */
-export function hintFor(task: TaskView): string | undefined {
+export function findTaskHint(task: TaskView): string | undefined {
   const { taskId, reason, argv } = task
   if (reason === 'no_eligible_node' || reason === 'too_few_machines')
     return `\`populi explain ${taskId}\` shows what must change`
@@ -68,7 +68,7 @@ export function hintFor(task: TaskView): string | undefined {
     return REASONS[reason].hint
   if (reason !== 'cannot_start') return undefined
   if (!mayNeedShell(argv)) return hintForMissing(task, argv[0] ?? '')
-  return `this command needs a shell: \`populi run ${task.folder === undefined ? '' : '--files '}-- ${inShell(argv)}\``
+  return `this command needs a shell: \`populi run ${task.folder === undefined ? '' : '--files '}-- ${wrapInShell(argv)}\``
 }
 
 function hintForMissing({ errorCode, node }: TaskView, program: string): string | undefined {
@@ -79,7 +79,7 @@ function hintForMissing({ errorCode, node }: TaskView, program: string): string 
 }
 
 /** Such as `python3 train.py (pid 4242)`; `undefined` when the command has left nothing running. */
-export function leftText({ left = [] }: TaskView): string | undefined {
+export function formatLeftoverProcesses({ left = [] }: TaskView): string | undefined {
   if (left.length === 0) return undefined
   const named = left.slice(0, LEFT_NAMED_MAX).map(({ pid, command }) => `${command} (pid ${pid})`)
   const more = left.length > LEFT_NAMED_MAX ? ' and others' : ''
@@ -89,26 +89,26 @@ export function leftText({ left = [] }: TaskView): string | undefined {
 const LEFT_NAMED_MAX = 3
 
 /** The task's outcome and downloaded results as a complete sentence. @param now the local time, to show the age of the download. */
-export function endText(task: TaskView, now?: number): string {
-  const home = homeText(task, now)
-  const end = `${endOf(task)}${home === undefined ? '' : `; ${home}`}`
+export function formatTaskEndSentence(task: TaskView, now?: number): string {
+  const home = formatDownloadSummary(task, now)
+  const end = `${formatTaskEndClause(task)}${home === undefined ? '' : `; ${home}`}`
   // A list of reasons over several lines ends without a full stop.
   return `Task ${end}${end.includes('\n') ? '' : '.'}\n`
 }
 
-export type EarlierView = NonNullable<TaskDetailView['earlierAttempts']>[number]
+export type EarlierAttemptView = NonNullable<TaskDetailView['earlierAttempts']>[number]
 
 /** The files that an abandoned attempt has left, and the commands that fetch them. */
-export function earlierText(
+export function describeEarlierAttempt(
   { taskId, folder }: TaskView,
-  { attempt, node, end, files, home }: EarlierView,
+  { attempt, node, end, files, home }: EarlierAttemptView,
 ): string {
   const gets = `\`populi files ${taskId} --attempt ${attempt} --get\` fetches`
   if (end === undefined)
     return `${node} has not reported its end; ${folder === undefined || home !== undefined ? 'its output can be fetched when it has' : `${gets} its files when that machine is back`}`
   const parts = [`${node}: ${end}`, `\`populi logs ${taskId} --attempt ${attempt}\` prints its output`]
   if (home === undefined && files !== undefined && files.files > 0)
-    parts.push(`${gets} ${countedText(files)}`)
+    parts.push(`${gets} ${formatFileCountAndSize(files)}`)
   return parts.join('; ')
 }
 
@@ -119,7 +119,7 @@ export function reasonText(reason: string): string {
 }
 
 /** The sentence of a reason without its code, or the code itself if the reason is unknown. */
-export const sentenceOf = (code: string): string =>
+export const formatReasonSentence = (code: string): string =>
   Object.hasOwn(REASONS, code) ? REASONS[code as keyof typeof REASONS].sentence : code
 
 /** Time since the task was created, such as `+0.4 s`. */

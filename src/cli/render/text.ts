@@ -51,13 +51,18 @@ export function cutText(text: string, width: number): string {
 }
 
 /** `a`, `a and b`, `a, b and c` */
-export function listed(names: readonly string[]): string {
+export function joinWithAnd(names: readonly string[]): string {
   const last = names.at(-1) ?? ''
   return names.length < 2 ? last : `${names.slice(0, -1).join(', ')} and ${last}`
 }
 
 /** Formats the message and the hint of an error as two sentences. */
-export const sentencesOf = ({ message, hint }: { readonly message: string; readonly hint: string }): string =>
-  `${capital(message)}. ${capital(hint)}.`
+export const formatErrorSentences = ({
+  message,
+  hint,
+}: {
+  readonly message: string
+  readonly hint: string
+}): string => `${capitalizeFirst(message)}. ${capitalizeFirst(hint)}.`
 
-export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
+export const capitalizeFirst = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)

@@ -1,6 +1,6 @@
-import { durationText } from '../../base/values/index.ts'
+import { formatDuration } from '../../base/values/index.ts'
 
-export { durationText as duration, momentText as moment } from '../../base/values/index.ts'
+export { formatDuration as duration, formatLocalTime as moment } from '../../base/values/index.ts'
 
 const SECOND_MS = 1000
 const MINUTE_MS = 60 * SECOND_MS
@@ -23,17 +23,18 @@ export function ago(ms: number): string {
 }
 
 /** A short time with two or three significant digits: `0.42 ms`, `7.1 ms`, `240 ms`. */
-export function milliseconds(ms: number): string {
+export function formatMilliseconds(ms: number): string {
   if (ms < 1) return `${ms.toFixed(2)} ms`
   return `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`
 }
 
 /** The difference between a clock and the clock of this machine, such as `3 min ahead`. */
-export function clockText(aheadMs: number): string {
-  const apart = durationText(Math.round(Math.abs(aheadMs) / SECOND_MS) * SECOND_MS)
+export function formatClockSkew(aheadMs: number): string {
+  const apart = formatDuration(Math.round(Math.abs(aheadMs) / SECOND_MS) * SECOND_MS)
   return `${apart} ${aheadMs > 0 ? 'ahead' : 'behind'}`
 }
 
 /** Such as `attic is 3 min ahead, box is 2 h behind`. */
-export const clocksText = (apart: readonly { readonly node: string; readonly aheadMs: number }[]): string =>
-  apart.map(({ node, aheadMs }) => `${node} is ${clockText(aheadMs)}`).join(', ')
+export const formatNodeClockSkews = (
+  apart: readonly { readonly node: string; readonly aheadMs: number }[],
+): string => apart.map(({ node, aheadMs }) => `${node} is ${formatClockSkew(aheadMs)}`).join(', ')

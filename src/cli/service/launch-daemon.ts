@@ -1,5 +1,5 @@
 /** Writes the property list of a node's launch daemon (launchd.plist(5)), and reads what `launchctl print` says about it. */
-import { logOf } from '../detached-node.ts'
+import { nodeLogPath } from '../detached-node.ts'
 import type { ProgramCommand } from './program.ts'
 
 interface DaemonSpec {
@@ -32,7 +32,7 @@ export function plistText({ label, user, home, program, dataDir, searchPath }: D
     ProcessType: 'Interactive',
     // Otherwise reading a file that iCloud has evicted fails with EDEADLK.
     MaterializeDatalessFiles: true,
-    StandardErrorPath: logOf(dataDir),
+    StandardErrorPath: nodeLogPath(dataDir),
   }
   return [
     '<?xml version="1.0" encoding="UTF-8"?>',
@@ -61,7 +61,7 @@ export function dataDirOfPlist(text: string): string | undefined {
   return found?.replace(/&#(\d+);/g, (_, code: string) => String.fromCharCode(Number(code)))
 }
 
-export interface Job {
+export interface LaunchdJob {
   readonly pid: number | undefined
   /** How many times launchd has started the job since loading it. */
   readonly runs: number
@@ -70,7 +70,7 @@ export interface Job {
 }
 
 /** @param text the output of `launchctl print`. Lines with more than one tab describe parts of the job. */
-export function parseJob(text: string): Job {
+export function parseJob(text: string): LaunchdJob {
   const field = (name: string): string | undefined => new RegExp(`^\t${name} = (.*)$`, 'm').exec(text)?.[1]
   const code = Number.parseInt(field('last exit code') ?? '', 10)
   const signal = field('last terminating signal')

@@ -7,9 +7,9 @@ import { appendFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, commandLine } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
-import { logOf } from '../detached-node.ts'
-import { dataDirOfPlist, type Job, parseJob, plistText, STOP_TIMEOUT_S } from './launch-daemon.ts'
-import { mustCall, readNodePid, type ServiceHost, sudoBlocker } from './service-host.ts'
+import { nodeLogPath } from '../detached-node.ts'
+import { dataDirOfPlist, type LaunchdJob, parseJob, plistText, STOP_TIMEOUT_S } from './launch-daemon.ts'
+import { readNodePid, runServiceCommand, type ServiceHost, sudoBlocker } from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 
 const POLL_MS = 200
@@ -118,7 +118,7 @@ export class LaunchdService implements ServiceManager {
   private async start(dataDir: string): Promise<ServiceView> {
     await this.unload()
     // Create the log first, because launchd would make it readable by other accounts.
-    await appendFile(logOf(dataDir), '', { mode: 0o600 })
+    await appendFile(nodeLogPath(dataDir), '', { mode: 0o600 })
     await this.sudo('launchctl', 'enable', this.target)
     await this.sudo('launchctl', 'bootstrap', 'system', this.unitPath)
     // A newly loaded job sometimes does not start despite `RunAtLoad`. `kickstart` has no effect on a running job.
@@ -151,14 +151,15 @@ export class LaunchdService implements ServiceManager {
       pid: job?.pid,
       sinceUnixMs: undefined,
       restarts: Math.max(0, (job?.runs ?? 0) - 1),
-      failure: state === 'restarting' ? ((await lastErrorIn(logOf(dataDir))) ?? job?.failure) : undefined,
+      failure:
+        state === 'restarting' ? ((await lastErrorIn(nodeLogPath(dataDir))) ?? job?.failure) : undefined,
       startsAtBoot: true,
-      log: commandLine(['tail', '-n', '50', logOf(dataDir)]),
+      log: commandLine(['tail', '-n', '50', nodeLogPath(dataDir)]),
     }
   }
 
   /** launchd does not know when a node is ready, so the node is asked. */
-  private async stateOf(job: Job | undefined, dataDir: string): Promise<ServiceView['state']> {
+  private async stateOf(job: LaunchdJob | undefined, dataDir: string): Promise<ServiceView['state']> {
     if (job === undefined) return 'stopped'
     if (job.pid !== undefined)
       return job.pid === (await readNodePid(this.host, dataDir).catch(() => undefined))
@@ -169,7 +170,7 @@ export class LaunchdService implements ServiceManager {
   }
 
   /** `undefined` if the job is not loaded. */
-  private async job(): Promise<Job | undefined> {
+  private async job(): Promise<LaunchdJob | undefined> {
     const { code, stdout } = await this.host.call(['launchctl', 'print', this.target])
     return code === 0 ? parseJob(stdout) : undefined
   }
@@ -194,7 +195,7 @@ export class LaunchdService implements ServiceManager {
 
   /** @throws CodedError `service.command_failed` */
   private sudo(...argv: readonly string[]): Promise<void> {
-    return mustCall(this.host, [...SUDO, ...argv], ['sudo', ...argv])
+    return runServiceCommand(this.host, [...SUDO, ...argv], ['sudo', ...argv])
   }
 }
 

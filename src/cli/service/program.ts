@@ -21,7 +21,7 @@ const USUAL_FOLDERS = ['.local/bin', 'bin', '/usr/local/bin', '/usr/bin']
  * Prefers a `populi` symlink to this package in a bin directory, because an upgrade updates the link and may remove this version. Falls
  * back to Node.js with the flags and settings of this process.
  */
-export function runningProgram(current: Process = process, folder = PACKAGE): ProgramCommand {
+export function findRelaunchCommand(current: Process = process, folder = PACKAGE): ProgramCommand {
   const link = linkTo(folder, current.env)
   if (link !== undefined) return { argv: [link], env: {} }
   const allocator = Object.entries(current.env).filter(([name]) => name.startsWith('MALLOC_'))

@@ -40,7 +40,11 @@ export async function readNodePid(host: ServiceHost, dataDir: string): Promise<n
 }
 
 /** @throws CodedError `service.command_failed` */
-export async function mustCall(host: ServiceHost, argv: readonly string[], shown = argv): Promise<void> {
+export async function runServiceCommand(
+  host: ServiceHost,
+  argv: readonly string[],
+  shown = argv,
+): Promise<void> {
   const { code, stderr } = await host.call(argv)
   if (code === 0) return
   const reason = stderr.trim() || `exit code ${code}`

@@ -14,7 +14,7 @@ interface Manager {
  * process and child processes cannot report on the node's behalf.
  * @param open connects to the address in `NOTIFY_SOCKET`.
  */
-export async function supervised(
+export async function startSupervisedNode(
   start: () => Promise<CliNode>,
   env: Record<string, string | undefined>,
   open: (path: string) => Promise<Manager> = openSocket,

@@ -7,10 +7,10 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, commandLine } from '../../base/index.ts'
-import { mustCall, readNodePid, type ServiceHost, sudoBlocker } from './service-host.ts'
+import { readNodePid, runServiceCommand, type ServiceHost, sudoBlocker } from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 import { dataDirOf, type UnitSpec, unitText } from './unit.ts'
-import { SHOW, unitState } from './unit-state.ts'
+import { SYSTEMCTL_SHOW_ARGS, unitState } from './unit-state.ts'
 
 const UNIT = 'populi.service'
 
@@ -123,7 +123,7 @@ export class SystemdService implements ServiceManager {
   }
 
   private async state(): Promise<ReturnType<typeof unitState>> {
-    return unitState((await this.host.call(this.command(...SHOW, UNIT))).stdout)
+    return unitState((await this.host.call(this.command(...SYSTEMCTL_SHOW_ARGS, UNIT))).stdout)
   }
 
   private async installed(): Promise<Unit | undefined> {
@@ -176,6 +176,6 @@ export class SystemdService implements ServiceManager {
 
   /** @throws CodedError `service.command_failed` */
   private systemctl(...args: readonly string[]): Promise<void> {
-    return mustCall(this.host, this.command(...args))
+    return runServiceCommand(this.host, this.command(...args))
   }
 }

@@ -8,12 +8,12 @@ import type { SettingsOwner } from '../../base/values/index.ts'
 import { CORE_CALLS, connect } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { LaunchdService } from './launchd.ts'
-import { runningProgram } from './program.ts'
+import { findRelaunchCommand } from './program.ts'
 import type { ServiceHost } from './service-host.ts'
 import type { ServiceManager } from './service-manager.ts'
 import { SystemdService } from './systemd.ts'
 
-export function serviceOfThisMachine(features: readonly SettingsOwner[]): ServiceManager {
+export function createServiceManager(features: readonly SettingsOwner[]): ServiceManager {
   const { env } = process
   const uid = process.getuid?.() ?? 0
   const host = {
@@ -22,7 +22,7 @@ export function serviceOfThisMachine(features: readonly SettingsOwner[]): Servic
     call: (argv) => call(argv, { XDG_RUNTIME_DIR: `/run/user/${uid}`, ...env, LC_ALL: 'C', TZ: 'UTC' }),
     pause: (ms) => setTimeout(ms),
     connect: (dataDir) => connect(dataDir, CORE_CALLS),
-    program: runningProgram,
+    program: findRelaunchCommand,
     settings: (dataDir) => readSettings(dataDir, features),
   } satisfies Omit<ServiceHost, 'unitFolder'>
   if (isMacos()) {

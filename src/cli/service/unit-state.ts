@@ -14,7 +14,7 @@ const PROPERTIES = [
 ] as const
 
 /** The `systemctl` arguments whose output `unitState` parses. */
-export const SHOW = ['show', `--property=${PROPERTIES.join(',')}`]
+export const SYSTEMCTL_SHOW_ARGS = ['show', `--property=${PROPERTIES.join(',')}`]
 
 type UnitState = Pick<ServiceView, 'state' | 'pid' | 'sinceUnixMs' | 'restarts' | 'failure'> & {
   readonly isEnabled: boolean

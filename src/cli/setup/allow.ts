@@ -3,9 +3,9 @@ import { CodedError } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { AllowView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
-import { listed, printable } from '../render/text.ts'
-import { isTyped } from './installed-service.ts'
-import { populi } from './introduction.ts'
+import { joinWithAnd, printable } from '../render/text.ts'
+import { isInteractiveSession } from './installed-service.ts'
+import { formatPopuliCommand } from './introduction.ts'
 import { findMembership } from './membership.ts'
 
 export const NETWORK_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddresses'])
@@ -15,12 +15,16 @@ export const NETWORK_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddr
  * In a script they replace the list for one run.
  * @returns the flags for this run.
  */
-export async function keepNetworks(cli: Cli, flags: ConfigFlags, isDetached: boolean): Promise<ConfigFlags> {
+export async function persistNetworkFlags(
+  cli: Cli,
+  flags: ConfigFlags,
+  isDetached: boolean,
+): Promise<ConfigFlags> {
   const { peerOn, memberAddresses, ...others } = flags
   const isAddressGiven = (others.peerHost ?? others.facadeHost) !== undefined
   if ((peerOn ?? memberAddresses) === undefined || isAddressGiven) return flags
   if ((await findMembership(cli)) === undefined || (await cli.deps.isInUse(cli.dataDir))) return flags
-  if (isTyped(cli)) {
+  if (isInteractiveSession(cli)) {
     await cli.deps.keepSettings(cli.dataDir, {
       ...(peerOn !== undefined && { peerOn }),
       ...(memberAddresses !== undefined && { memberAddresses }),
@@ -29,7 +33,7 @@ export async function keepNetworks(cli: Cli, flags: ConfigFlags, isDetached: boo
   }
   if (peerOn !== undefined && !cli.json && isDetached)
     await cli.say(
-      `--on replaces the allowed networks for this run only. To add one for good, start the node without it, and then run ${populi(cli, 'up', '--on', String(peerOn))}.\n`,
+      `--on replaces the allowed networks for this run only. To add one for good, start the node without it, and then run ${formatPopuliCommand(cli, 'up', '--on', String(peerOn))}.\n`,
     )
   return flags
 }
@@ -55,7 +59,7 @@ export async function allowOnRunningNode(cli: Cli, flags: ConfigFlags): Promise<
 }
 
 function textOf(node: string, hasInterfaces: boolean, { on, addresses, isKept }: AllowView): string {
-  const where = on.length === 0 ? 'all its interfaces' : listed(on)
+  const where = on.length === 0 ? 'all its interfaces' : joinWithAnd(on)
   return [
     ...(hasInterfaces ? [`Your other machines may reach ${node} on ${where}.`] : []),
     ...addresses.map((entry) => `${node} dials ${entry.replace('=', ' at ')}.`),

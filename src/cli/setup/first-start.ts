@@ -7,16 +7,16 @@ import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
-import { canAsk } from '../commands/expel.ts'
-import { readInvite, waiting } from '../commands/join.ts'
+import { canPromptUser } from '../commands/expel.ts'
+import { createJoinRetryReporter, readInvite } from '../commands/join.ts'
 import { absolutePath } from '../io.ts'
-import { keepNetworks, NETWORK_FLAGS } from './allow.ts'
-import { isTyped, startInstalledService, warnOfTerminal } from './installed-service.ts'
-import { introduce, nextMachine, populi } from './introduction.ts'
+import { NETWORK_FLAGS, persistNetworkFlags } from './allow.ts'
+import { isInteractiveSession, startInstalledService, warnAboutForegroundNode } from './installed-service.ts'
+import { buildJoinInstructions, formatPopuliCommand, printSetupSummary } from './introduction.ts'
 import { findMembership, type Machine, refuseOtherName, repeatSetUp } from './membership.ts'
 import { proposedInterfaces } from './proposed-interfaces.ts'
-import type { InviteForWords, Person } from './questions.ts'
-import { exchangeFor, inviteFor } from './typed-words.ts'
+import type { InviteForWords, UserPrompter } from './questions.ts'
+import { exchangeWordsInteractively, resolveInviteOrWords } from './typed-words.ts'
 
 export interface SetupOptions {
   /** Three words, a file with an invite, or `-` for standard input. */
@@ -52,23 +52,23 @@ export async function startOrSetUp(
   const isAsked = join === undefined && options.new === undefined
   if (join !== undefined && options.new === true)
     throw new CodedError('input.invalid', { field: 'options', got: '--join --new', accepts: 'one of them' })
-  if (newKey && isAsked && !canAsk(cli))
+  if (newKey && isAsked && !canPromptUser(cli))
     throw new CodedError('input.invalid', {
       field: 'options',
       got: '--new-key',
       accepts: '--join or --new as well, because there is no terminal to ask',
     })
   if (isAsked && !newKey && options.nodeId !== undefined) {
-    const { ownMachine } = await import('./new-key.ts')
+    const { readMeshNodeIds } = await import('./new-key.ts')
     // Errors in reading the name are ignored here, because starting the node reports them.
-    refuseOtherName((await ownMachine(cli).catch(() => undefined))?.nodeId, options.nodeId)
+    refuseOtherName((await readMeshNodeIds(cli).catch(() => undefined))?.nodeId, options.nodeId)
   }
   const readGiven = join === undefined ? undefined : await readerOf(cli, join)
   const run = (): Promise<void> =>
     startOrMake(cli, options, { readGiven, flags, foreground }).catch(async (thrown: unknown) => {
       throw (await alreadyUp(cli, thrown, flags)) ?? thrown
     })
-  if (!newKey && !canAsk(cli)) return run()
+  if (!newKey && !canPromptUser(cli)) return run()
   const { wantsNewKey, withNewKey } = await import('./new-key.ts')
   return newKey || (await wantsNewKey(cli, join !== undefined)) ? withNewKey(cli, run) : run()
 }
@@ -78,8 +78,8 @@ async function alreadyUp(cli: Cli, thrown: unknown, flags: ConfigFlags): Promise
   if (!(thrown instanceof CodedError) || thrown.code !== 'store.in_use') return undefined
   const status = await cli.client.status().catch(() => undefined)
   const hint = Object.keys(flags).every((name) => NETWORK_FLAGS.has(name))
-    ? `${populi(cli, 'status')} shows its state, and ${populi(cli, 'down')} stops it`
-    : `it reads settings only when it starts, so stop it with ${populi(cli, 'down')}, which ends its tasks, and repeat this command`
+    ? `${formatPopuliCommand(cli, 'status')} shows its state, and ${formatPopuliCommand(cli, 'down')} stops it`
+    : `it reads settings only when it starts, so stop it with ${formatPopuliCommand(cli, 'down')}, which ends its tasks, and repeat this command`
   return (
     status &&
     CodedError.fromShape({
@@ -104,18 +104,18 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
   if (isAsked) {
     const mayServe = options.service !== false
     if (mayServe && (await startInstalledService(cli, flags, isDetached))) return
-    const left = await keepNetworks(cli, flags, isDetached)
+    const left = await persistNetworkFlags(cli, flags, isDetached)
     try {
       return await foreground(left, async () => {
-        if (mayServe && !isDetached) await warnOfTerminal(cli, left)
-        if (left.peerPort !== undefined && !cli.json && (isDetached || isTyped(cli)))
+        if (mayServe && !isDetached) await warnAboutForegroundNode(cli, left)
+        if (left.peerPort !== undefined && !cli.json && (isDetached || isInteractiveSession(cli)))
           await cli.say(
             `--peer-port counts for this run only. To keep it, write port = ${left.peerPort} under [peer] in ${cli.dataDir}/populi.toml.\n`,
           )
       })
     } catch (thrown) {
       const isNew = thrown instanceof CodedError && thrown.code === 'store.absent'
-      if (!isNew || !canAsk(cli)) throw thrown
+      if (!isNew || !canPromptUser(cli)) throw thrown
     }
   }
   const hasService = options.service !== false && !isDetached
@@ -126,7 +126,7 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
   const made = await setUp(cli, options, start, isAsked)
   const isFirst = isAsked && made.isFounder
   const tellNext = async (): Promise<void> => {
-    if (isFirst) await cli.io.stdout.write(`\n${await nextMachine(cli, true)}`)
+    if (isFirst) await cli.io.stdout.write(`\n${await buildJoinInstructions(cli, true)}`)
   }
   // Log output would hide the three invite words that the user has to read.
   const logsOnlyErrors = isAsked && !isDetached && cli.io.env['POPULI_LOG_LEVEL'] === undefined
@@ -135,12 +135,12 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
   const settings = logsOnlyErrors ? { logLevel: 'error', ...flagged } : flagged
   if (!hasService) return foreground(settings, tellNext)
   try {
-    return await introduce(cli, made, await cli.deps.service.install(cli.dataDir), isAsked)
+    return await printSetupSummary(cli, made, await cli.deps.service.install(cli.dataDir), isAsked)
   } catch (thrown) {
     if (!(thrown instanceof CodedError) || !NO_SERVICE.has(thrown.code)) throw thrown
     await cli.say(
       `The node runs in the foreground and not as a service, because ${thrown.message}.\n` +
-        `It ends with this terminal, and nothing starts it after a reboot. To run it in the background, press Ctrl-C and type ${populi(cli, 'up', '--detach')}.\n`,
+        `It ends with this terminal, and nothing starts it after a reboot. To run it in the background, press Ctrl-C and type ${formatPopuliCommand(cli, 'up', '--detach')}.\n`,
     )
     return foreground(settings, tellNext)
   }
@@ -167,7 +167,7 @@ async function setUp(
   const machine = await findMembership(cli)
   if (machine === undefined)
     return make(cli, {
-      invite: readGiven && (await inviteFor(cli, await readGiven(), { at, settings })),
+      invite: readGiven && (await resolveInviteOrWords(cli, await readGiven(), { at, settings })),
       nodeId,
       settings,
     })
@@ -181,17 +181,20 @@ async function make(cli: Cli, { invite, nodeId, settings: given }: Plan): Promis
   const options = { dataDir: cli.dataDir, nodeId, settings }
   const made = await (invite === undefined
     ? cli.deps.init(options)
-    : cli.deps.join({ ...options, invite, onWait: waiting(cli) }))
+    : cli.deps.join({ ...options, invite, onWait: createJoinRetryReporter(cli) }))
   return { ...made, settings, isFounder: invite === undefined }
 }
 
 async function askAndMake(cli: Cli, { nodeId, settings }: Plan, at: string | undefined): Promise<NewMachine> {
   // Loaded lazily, because only interactive setup needs these modules and they would slow down every command.
-  const [{ askAll }, { Terminal }] = await Promise.all([import('./questions.ts'), import('./terminal.ts')])
+  const [{ askSetupQuestions }, { Terminal }] = await Promise.all([
+    import('./questions.ts'),
+    import('./terminal.ts'),
+  ])
   const person = new Terminal(cli)
-  const forWords: InviteForWords = (words) => exchangeFor(cli, person, words, { at, settings })
+  const forWords: InviteForWords = (words) => exchangeWordsInteractively(cli, person, words, { at, settings })
   try {
-    const { invite, on, lend } = await askAll(person, {
+    const { invite, on, lend } = await askSetupQuestions(person, {
       forWords,
       interfaces: proposedInterfaces(cli.io.interfaces()),
       hasBattery: cli.io.hasBattery(),
@@ -216,7 +219,7 @@ async function askAndMake(cli: Cli, { nodeId, settings }: Plan, at: string | und
 /** Prompts for another name or invite whenever the mesh rejects one. */
 async function makeUntilItWorks(
   cli: Cli,
-  { person, forWords }: { readonly person: Person; readonly forWords: InviteForWords },
+  { person, forWords }: { readonly person: UserPrompter; readonly forWords: InviteForWords },
   first: Plan,
 ): Promise<NewMachine> {
   const { askForInvite } = await import('./questions.ts')

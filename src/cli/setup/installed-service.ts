@@ -2,18 +2,18 @@
 import { CodedError, isSecretVariable } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
-import { canAsk } from '../commands/expel.ts'
+import { canPromptUser } from '../commands/expel.ts'
 import { bootAdvice } from '../commands/service.ts'
-import { listed } from '../render/text.ts'
+import { joinWithAnd } from '../render/text.ts'
 import type { ServiceView } from '../service/service-manager.ts'
-import { populi, sayOwnerAdvice, upText } from './introduction.ts'
+import { formatNodeUpMessage, formatPopuliCommand, sayOwnerAdvice } from './introduction.ts'
 import { findMembership } from './membership.ts'
 
 /** Flags that messages recommend as permanent settings. All other flags apply to one run, which the service does not support. */
 const LASTING_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddresses', 'hasGroups', 'fleetRole'])
 
 /** A script that reads or redirects the output expects the node in the foreground. */
-export const isTyped = (cli: Cli): boolean => canAsk(cli) && cli.io.stdout.isTerminal
+export const isInteractiveSession = (cli: Cli): boolean => canPromptUser(cli) && cli.io.stdout.isTerminal
 
 /**
  * @param isDetached the caller expects the node in the background.
@@ -27,7 +27,7 @@ export async function startInstalledService(
 ): Promise<boolean> {
   const { deps, dataDir } = cli
   const names = Object.keys(flags)
-  const isWanted = isTyped(cli)
+  const isWanted = isInteractiveSession(cli)
     ? names.every((name) => LASTING_FLAGS.has(name))
     : isDetached && !cli.json && names.length === 0
   const service = isWanted ? await findOwnService(cli) : undefined
@@ -35,13 +35,13 @@ export async function startInstalledService(
   const isChanging = service.state === 'starting' || service.state === 'stopping'
   if (service.state === 'running' || (!isChanging && (await deps.isInUse(dataDir)))) return false
   const variables = await settingVariables(cli)
-  if (variables.length > 0 && !isTyped(cli)) return false
+  if (variables.length > 0 && !isInteractiveSession(cli)) return false
   if (names.length > 0) await cli.say(keptText(cli, await deps.keepSettings(dataDir, flags)))
   await deps.service.check(dataDir)
   try {
     const started = await deps.service.restart()
     const { nodeId, remoteExecute } = await cli.client.status()
-    await cli.io.stdout.write(upText(nodeId, started) + bootAdvice(cli, started))
+    await cli.io.stdout.write(formatNodeUpMessage(nodeId, started) + bootAdvice(cli, started))
     await sayOwnerAdvice(cli, remoteExecute.enabled)
   } catch (thrown) {
     // On macOS, the account may have lost its sudo rights.
@@ -51,13 +51,13 @@ export async function startInstalledService(
   }
   if (variables.length > 0)
     await cli.say(
-      `The service does not get ${listed(variables)} from this shell. ${populi(cli, 'up', '--no-service')} would.\n`,
+      `The service does not get ${joinWithAnd(variables)} from this shell. ${formatPopuliCommand(cli, 'up', '--no-service')} would.\n`,
     )
   return true
 }
 
 const keptText = ({ dataDir }: Cli, keys: readonly string[]): string =>
-  `${dataDir}/populi.toml keeps ${listed(keys)} for the service.\n`
+  `${dataDir}/populi.toml keeps ${joinWithAnd(keys)} for the service.\n`
 
 async function findOwnService({ deps, dataDir }: Cli): Promise<ServiceView | undefined> {
   // A container or another machine can share the home folder, and with it the unit.
@@ -73,14 +73,14 @@ async function settingVariables({ features, io }: Cli): Promise<readonly string[
 }
 
 /** Warns that a foreground node ends with the terminal, and explains how to run it in the background. */
-export async function warnOfTerminal(cli: Cli, flags: ConfigFlags): Promise<void> {
-  if (!isTyped(cli)) return
+export async function warnAboutForegroundNode(cli: Cli, flags: ConfigFlags): Promise<void> {
+  if (!isInteractiveSession(cli)) return
   const { service } = cli.deps
   const isPossible = service.blocker() === undefined
   const folder = isPossible ? (await service.status())?.dataDir : undefined
-  let next = `type ${populi(cli, 'up', '--detach')}`
-  if (folder === cli.dataDir) next = `type ${populi(cli, 'up')}`
-  else if (isPossible && folder === undefined) next = `type ${populi(cli, 'service', 'install')}`
+  let next = `type ${formatPopuliCommand(cli, 'up', '--detach')}`
+  if (folder === cli.dataDir) next = `type ${formatPopuliCommand(cli, 'up')}`
+  else if (isPossible && folder === undefined) next = `type ${formatPopuliCommand(cli, 'service', 'install')}`
   const settings =
     Object.keys(flags).length > 0 ? ` write these settings into ${cli.dataDir}/populi.toml,` : ''
   await cli.say(

@@ -2,9 +2,9 @@ import { commandLine } from '../../base/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { bootAdvice } from '../commands/service.ts'
-import { endText, formatRole, isUsual, type Membership } from '../render/role.ts'
+import { formatExpirySuffix, formatRole, isPermanentAdmin, type Membership } from '../render/role.ts'
 import type { InstalledService, ServiceView } from '../service/service-manager.ts'
-import { wordsFor, wordsText } from './shown-words.ts'
+import { formatInviteWords, requestInviteWords } from './shown-words.ts'
 
 interface Machine extends Membership {
   readonly nodeId: string
@@ -19,7 +19,7 @@ const LOOPBACK = /^https?:\/\/(127\.|\[::1\])/
  * Prints that the new machine is up, and the next steps.
  * @param isAsked whether setup is interactive. Only then is an invite printed, because a secret must not end up in a script's log.
  */
-export async function introduce(
+export async function printSetupSummary(
   cli: Cli,
   machine: Machine,
   service: InstalledService,
@@ -27,14 +27,14 @@ export async function introduce(
 ): Promise<void> {
   const { nodeId, isFounder } = machine
   const { remoteExecute } = await cli.client.status()
-  const next = isFounder ? await nextMachine(cli, isAsked) : ''
+  const next = isFounder ? await buildJoinInstructions(cli, isAsked) : ''
   await sayOwnerAdvice(cli, remoteExecute.enabled)
   await cli.answer({ event: 'installed', ...machine, service }, () =>
     [
-      upText(nodeId, service),
-      isUsual(machine)
+      formatNodeUpMessage(nodeId, service),
+      isPermanentAdmin(machine)
         ? ''
-        : `It belongs to the mesh ${formatRole(machine.role)}${endText(machine.untilUnixMs)}.\n`,
+        : `It belongs to the mesh ${formatRole(machine.role)}${formatExpirySuffix(machine.untilUnixMs)}.\n`,
       bootAdvice(cli, service),
       lendingText(cli, remoteExecute),
       next,
@@ -48,7 +48,7 @@ export async function sayOwnerAdvice(cli: Cli, lends: boolean): Promise<void> {
     for (const line of (await feature.adviseOwner?.(cli, lends)) ?? []) await cli.say(`${line}\n`)
 }
 
-export const upText = (nodeId: string, { startsAtBoot }: ServiceView): string =>
+export const formatNodeUpMessage = (nodeId: string, { startsAtBoot }: ServiceView): string =>
   `${nodeId} is up${startsAtBoot ? ', and will be after every reboot' : ''}.\n`
 
 function lendingText(cli: Cli, { enabled, reason }: StatusView['remoteExecute']): string {
@@ -56,27 +56,27 @@ function lendingText(cli: Cli, { enabled, reason }: StatusView['remoteExecute'])
     return 'It is a Mac, so your commands run on the Linux machines of the mesh.\n'
   return enabled
     ? ''
-    : `It runs nothing for your other machines until you say ${populi(cli, 'lend', 'on')}.\n`
+    : `It runs nothing for your other machines until you say ${formatPopuliCommand(cli, 'lend', 'on')}.\n`
 }
 
 /** Instructions for joining another machine to this one. @param isAsked whether setup is interactive, in which case an invite is included. */
-export async function nextMachine(cli: Cli, isAsked: boolean): Promise<string> {
+export async function buildJoinInstructions(cli: Cli, isAsked: boolean): Promise<string> {
   const { facadeUrls } = await cli.client.status()
   if (!facadeUrls.some((url) => !LOOPBACK.test(url)))
-    return `Other machines cannot reach this one. To change that, run ${populi(cli, 'up', '--on', 'NAME')} with the name of a network interface.\n`
+    return `Other machines cannot reach this one. To change that, run ${formatPopuliCommand(cli, 'up', '--on', 'NAME')} with the name of a network interface.\n`
   // A failure to create the invite, for example because there is no leader yet, must not fail the setup.
   const made = isAsked ? await cli.client.invite({ ttlMs: INVITE_TTL_MS }).catch(() => undefined) : undefined
   if (made === undefined)
-    return `To add a machine, run ${populi(cli, 'invite')} here, and \`populi up\` there.\n`
+    return `To add a machine, run ${formatPopuliCommand(cli, 'invite')} here, and \`populi up\` there.\n`
   const { invite } = made
-  const words = await wordsFor(cli, { invite, isNew: true })
+  const words = await requestInviteWords(cli, { invite, isNew: true })
   const isTyped = words?.words !== undefined
   return isTyped
-    ? `On the next machine, run \`populi up\` within 15 minutes and type these three words:\n${wordsText(cli, words)}Instead of the words, you can paste this invite:\n\n${invite}\n\n`
+    ? `On the next machine, run \`populi up\` within 15 minutes and type these three words:\n${formatInviteWords(cli, words)}Instead of the words, you can paste this invite:\n\n${invite}\n\n`
     : `On the next machine, run \`populi up\` within 15 minutes and paste this invite:\n\n${invite}\n\n`
 }
 
 /** Formats a `populi` command in backticks, with the flags that select the current mesh. */
-export function populi(cli: Cli, ...words: readonly string[]): string {
+export function formatPopuliCommand(cli: Cli, ...words: readonly string[]): string {
   return `\`${commandLine(['populi', ...words, ...cli.meshWords])}\``
 }

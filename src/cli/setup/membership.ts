@@ -4,7 +4,7 @@ import type { ConfigFlags } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
 import type { EnrolledNode } from '../deps.ts'
 import { printable } from '../render/text.ts'
-import { populi } from './introduction.ts'
+import { formatPopuliCommand } from './introduction.ts'
 
 export interface Machine extends EnrolledNode {
   readonly isFounder: boolean
@@ -56,16 +56,16 @@ export async function repeatSetUp(cli: Cli, machine: Machine, asked: Repeated): 
     throw CodedError.fromShape({
       code: 'store.exists',
       message: `${node} belongs to the mesh ${scope}, and is already up`,
-      hint: `${populi(cli, 'status')} shows its state`,
+      hint: `${formatPopuliCommand(cli, 'status')} shows its state`,
     })
   const kept = await deps.keepSettings(path, asked.settings)
   if (cli.json) return
   const unused = doubt === undefined ? '' : ` --join is not used: ${printable(doubt)}.`
   await cli.say(
-    `${node} belongs to the mesh ${scope} already, and starts in it.${unused} For another mesh, type ${populi(cli, 'up', '--new-key')}.\n`,
+    `${node} belongs to the mesh ${scope} already, and starts in it.${unused} For another mesh, type ${formatPopuliCommand(cli, 'up', '--new-key')}.\n`,
   )
   if (asked.settings.lend === 'true' && !kept.includes('remote.lend'))
-    await cli.say(`--lend does not undo an earlier No. ${populi(cli, 'lend', 'on')} does.\n`)
+    await cli.say(`--lend does not undo an earlier No. ${formatPopuliCommand(cli, 'lend', 'on')} does.\n`)
 }
 
 /** Checks that the invite is for this machine's mesh. @returns why that could not be checked, such as expired words or a deleted invite file. */

@@ -12,23 +12,26 @@ export async function wantsNewKey(cli: Cli, isJoining: boolean): Promise<boolean
   })
   if (found === 'out')
     return ask(cli, 'This machine does not belong to its mesh any more.', 'Set it up again, with a new key?')
-  const machine = isJoining ? await ownMachine(cli) : undefined
+  const machine = isJoining ? await readMeshNodeIds(cli) : undefined
   if (machine === undefined || machine.others.length > 0) return false
   const state = `${machine.nodeId} belongs to a mesh of its own, which has no other machine.`
   return ask(cli, state, 'Leave that mesh, and join the other one?')
 }
 
 async function ask(cli: Cli, state: string, question: string): Promise<boolean> {
-  const [{ yesOrNo }, { Terminal }] = await Promise.all([import('./questions.ts'), import('./terminal.ts')])
+  const [{ askYesOrNo }, { Terminal }] = await Promise.all([
+    import('./questions.ts'),
+    import('./terminal.ts'),
+  ])
   const person = new Terminal(cli, 'joining')
   await person.tell(`${state}\n`)
-  const isAgreed = await yesOrNo(person, question, true)
+  const isAgreed = await askYesOrNo(person, question, true)
   // Keep stdin open if the user agreed: setup asks more questions, and stdin cannot be reopened.
   if (!isAgreed) await person.close()
   return isAgreed
 }
 
-export async function ownMachine(
+export async function readMeshNodeIds(
   cli: Cli,
 ): Promise<{ readonly nodeId: string; readonly others: readonly string[] } | undefined> {
   try {

@@ -2,11 +2,11 @@
 
 import { CodedError } from '../../base/index.ts'
 import { Refused, switchKind } from '../../base/values/index.ts'
-import { invitesIn } from '../../contract/index.ts'
+import { findInvitesInText } from '../../contract/index.ts'
 import type { ProposedInterface } from './proposed-interfaces.ts'
 
 /** Prompts the user at the terminal. */
-export interface Person {
+export interface UserPrompter {
   /** The answer in one line, without spaces around it. @throws CodedError `operation.cancelled` at the end of the input */
   ask(question: string): Promise<string>
   /** Like `ask`, but for an invite, which may span several lines. */
@@ -36,13 +36,13 @@ interface Answers {
   readonly lend: boolean | undefined
 }
 
-export async function askAll(person: Person, known: Known): Promise<Answers> {
+export async function askSetupQuestions(person: UserPrompter, known: Known): Promise<Answers> {
   const invite = await askForInvite(person, WORDS_OR_ENTER, known.forWords)
   const on = known.isListenSet ? [] : await askForInterfaces(person, known)
   const question = known.runsNoCommands
     ? 'May they read and write the files of your account here, and reach its ports?'
     : 'May they run commands here, with all that your account may do?'
-  const lend = known.isLendSet ? undefined : await yesOrNo(person, question, false)
+  const lend = known.isLendSet ? undefined : await askYesOrNo(person, question, false)
   return { invite, on, lend }
 }
 
@@ -50,14 +50,14 @@ const WORDS_OR_ENTER = 'Three words from another machine of yours, or Enter to b
 
 /** Asks for three words or a full invite. @returns `undefined` if the answer is empty. */
 export async function askForInvite(
-  person: Person,
+  person: UserPrompter,
   question: string,
   forWords: InviteForWords,
 ): Promise<string | undefined> {
   for (;;) {
     const text = await person.askInvite(question)
     if (text === '') return undefined
-    if (invitesIn(text).length > 0) return text
+    if (findInvitesInText(text).length > 0) return text
     try {
       return await forWords(text)
     } catch (thrown) {
@@ -70,7 +70,7 @@ export async function askForInvite(
 
 /** Proposes public addresses only if there are no others. On a laptop it prefers overlays, because the LAN may be untrusted. */
 async function askForInterfaces(
-  person: Person,
+  person: UserPrompter,
   { interfaces, hasBattery }: Known,
 ): Promise<readonly string[]> {
   const overlays = interfaces.filter(({ isOverlay }) => isOverlay)
@@ -84,7 +84,7 @@ async function askForInterfaces(
   const proposed = own.length > 0 ? own : open
   const isUsual = own.length > 0 && (!hasBattery || overlays.length > 0)
   const question = `May your other machines reach this one on ${named(proposed)}?`
-  return (await yesOrNo(person, question, isUsual)) ? proposed.map(({ name }) => name) : []
+  return (await askYesOrNo(person, question, isUsual)) ? proposed.map(({ name }) => name) : []
 }
 
 const named = (interfaces: readonly ProposedInterface[]): string =>
@@ -95,7 +95,7 @@ const named = (interfaces: readonly ProposedInterface[]): string =>
     )
     .join(' and ')
 
-export async function yesOrNo(person: Person, question: string, usual: boolean): Promise<boolean> {
+export async function askYesOrNo(person: UserPrompter, question: string, usual: boolean): Promise<boolean> {
   for (;;) {
     const text = await person.ask(`${question} ${usual ? '[Y/n]' : '[y/N]'} `)
     if (text === '') return usual

@@ -9,7 +9,7 @@ import { duration } from '../render/time.ts'
 const POLL_MS = 1000
 
 /** `undefined` if the running node is too old to support three-word invites. */
-export async function wordsFor(
+export async function requestInviteWords(
   cli: Cli,
   request: { readonly invite: string; readonly isNew: boolean },
 ): Promise<WordsView | undefined> {
@@ -22,7 +22,7 @@ export async function wordsFor(
 }
 
 /** Shows the words on a line of their own, followed by the address to enter if the other machine cannot discover this one. */
-export function wordsText(cli: Cli, { words = '', addresses }: WordsView): string {
+export function formatInviteWords(cli: Cli, { words = '', addresses }: WordsView): string {
   const overlays = cli.io.interfaces().filter(({ kind }) => kind === 'overlay')
   const hostOf = (address: string): string =>
     new URL(address.includes('://') ? address : `http://${address}`).hostname
@@ -39,10 +39,10 @@ export function wordsText(cli: Cli, { words = '', addresses }: WordsView): strin
 
 /** Shows three words for an invite and waits until a machine joins, so that it can show new words after too many wrong guesses. */
 export async function showWords(cli: Cli, invite: string): Promise<void> {
-  const first = await wordsFor(cli, { invite, isNew: true })
+  const first = await requestInviteWords(cli, { invite, isNew: true })
   if (first?.words === undefined) return
   const left = duration(Math.round((first.expiresUnixMs - cli.io.now()) / 1000) * 1000)
-  await cli.say(`\nOr type these three words there within ${left}:\n${wordsText(cli, first)}`)
+  await cli.say(`\nOr type these three words there within ${left}:\n${formatInviteWords(cli, first)}`)
   await cli.say('Waiting for that machine. Ctrl-C ends only the waiting.\n')
   const interrupted = Promise.withResolvers<'interrupted'>()
   const release = cli.io.onInterrupt(() => interrupted.resolve('interrupted'))
@@ -50,11 +50,11 @@ export async function showWords(cli: Cli, invite: string): Promise<void> {
     for (let shown = first; ; ) {
       const cause = await Promise.race([cli.io.pause(POLL_MS), interrupted.promise])
       if (cause === 'interrupted') return
-      const now = await wordsFor(cli, { invite, isNew: false })
+      const now = await requestInviteWords(cli, { invite, isNew: false })
       if (now === undefined || now.ended !== undefined) return await cli.say(now ? endText(now) : '')
       if (now.words !== shown.words)
         await cli.say(
-          `Wrong words were tried ${LIMITS.wordsGuessesMax} times. These are valid now:\n${wordsText(cli, now)}`,
+          `Wrong words were tried ${LIMITS.wordsGuessesMax} times. These are valid now:\n${formatInviteWords(cli, now)}`,
         )
       shown = now
     }

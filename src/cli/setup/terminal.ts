@@ -1,14 +1,14 @@
 import { CodedError, LIMITS } from '../../base/index.ts'
-import { invitesIn } from '../../contract/index.ts'
+import { findInvitesInText } from '../../contract/index.ts'
 import { looksLikeWords } from '../../words/index.ts'
 import type { Cli } from '../command.ts'
-import type { Person } from './questions.ts'
+import type { UserPrompter } from './questions.ts'
 
 /** Time to drain lines pasted after an invite, so that they are not taken as the answer to the next prompt. */
 const PASTE_REST_MS = 50
 
 /** Prompts on stderr, because stdout carries the command's result. */
-export class Terminal implements Person {
+export class Terminal implements UserPrompter {
   private readonly cli: Cli
   private readonly what: string
   private readonly chunks: AsyncIterator<Uint8Array>
@@ -39,7 +39,7 @@ export class Terminal implements Person {
   async askInvite(question: string): Promise<string> {
     let text = await this.ask(question)
     if (text === '' || looksLikeWords(text)) return text
-    while (!invitesIn(text).some(({ isWhole }) => isWhole)) {
+    while (!findInvitesInText(text).some(({ isWhole }) => isWhole)) {
       const more = await this.lineWithin(LIMITS.inviteRestMsMax)
       if (more === undefined || text.length > LIMITS.inviteTextCharsMax) return text
       text += `\n${more}`

@@ -1,7 +1,7 @@
 /** Exchanges three words, entered by a user or passed by a script, for an invite. */
 import { CodedError } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
-import type { Person } from './questions.ts'
+import type { UserPrompter } from './questions.ts'
 
 /** The option `--at`, and the flags of the command, which may name a proxy. */
 type Where = Pick<Parameters<Cli['deps']['inviteForWords']>[0], 'at' | 'settings'>
@@ -12,7 +12,7 @@ const ADDRESS = 'Address of the machine that shows the words, such as 192.168.1.
  * @param given an invite, which is returned as it is, or three words.
  * @throws CodedError `input.invalid`, `enrol.*`, `store.exists`
  */
-export async function inviteFor(cli: Cli, given: string, where: Where): Promise<string> {
+export async function resolveInviteOrWords(cli: Cli, given: string, where: Where): Promise<string> {
   // Loaded lazily, because the module is large and rarely needed.
   const { looksLikeWords } = await import('../../words/index.ts')
   if (!looksLikeWords(given)) return given
@@ -20,14 +20,19 @@ export async function inviteFor(cli: Cli, given: string, where: Where): Promise<
   const { Terminal } = await import('./terminal.ts')
   const person = new Terminal(cli, 'joining')
   try {
-    return await exchangeFor(cli, person, given, where)
+    return await exchangeWordsInteractively(cli, person, given, where)
   } finally {
     await person.close()
   }
 }
 
 /** Exchanges the words for an invite, and prompts for the other machine's address if discovery fails. */
-export async function exchangeFor(cli: Cli, person: Person, words: string, given: Where): Promise<string> {
+export async function exchangeWordsInteractively(
+  cli: Cli,
+  person: UserPrompter,
+  words: string,
+  given: Where,
+): Promise<string> {
   for (let { at } = given; ; ) {
     try {
       return await exchange(cli, words, { ...given, at })

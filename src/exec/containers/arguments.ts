@@ -2,7 +2,7 @@
 import { LIMITS } from '../../base/index.ts'
 import type { ContainerSpec, ExecutionSpec } from '../execution.ts'
 import type { EngineName } from './engine.ts'
-import { GATE_INSIDE, NODE_LABEL } from './places.ts'
+import { GATE_MOUNT_PATH, NODE_LABEL } from './places.ts'
 
 type Variables = Readonly<Record<string, string>>
 
@@ -39,7 +39,7 @@ export function createArguments(plan: CreatePlan): readonly string[] {
     // Run as the node's account, so that the node can signal every process and owns the result files.
     ...[`--user=${plan.user}`, '--userns=host', '--security-opt=label=disable'],
     `--shm-size=${plan.sharedMemoryMib}m`,
-    mount(plan.gate, GATE_INSIDE, true),
+    mount(plan.gate, GATE_MOUNT_PATH, true),
     ...(spec.folders ?? []).map(({ path, isNamedPath }) => mount(path, path, isConfined && isNamedPath)),
     ...gpuArguments(engine, container.gpus ?? []),
     ...deviceArguments(plan),
@@ -100,7 +100,7 @@ export function splitVariables(
 }
 
 /** Adds `docker.io/` to unqualified names, because users expect Docker Hub and Debian's podman has no default registry. */
-export function fullNameOf(image: string): string {
+export function qualifyImageName(image: string): string {
   return /^(localhost|[^/]*[.:][^/]*)\//.test(image) ? image : `docker.io/${image}`
 }
 
@@ -109,7 +109,9 @@ export function commandOf({
   spec: { argv },
   pipe,
 }: Pick<ContainerPlan, 'spec' | 'pipe'>): readonly [string, ...string[]] {
-  return pipe === undefined ? argv : ['/bin/sh', '-c', `. ${GATE_INSIDE}/${pipe} && exec "$@"`, 'sh', ...argv]
+  return pipe === undefined
+    ? argv
+    : ['/bin/sh', '-c', `. ${GATE_MOUNT_PATH}/${pipe} && exec "$@"`, 'sh', ...argv]
 }
 
 function processArguments({ spec, marks, envFile }: ContainerPlan): readonly string[] {

@@ -14,7 +14,7 @@ import type {
   ExecutionSpec,
   OutputReader,
 } from '../execution.ts'
-import { marksOf } from '../markers.ts'
+import { buildMarkerVariables } from '../markers.ts'
 import {
   type ContainerPlan,
   commandOf,
@@ -24,10 +24,10 @@ import {
   startArguments,
 } from './arguments.ts'
 import type { Engine, EngineCall } from './engine.ts'
-import { causeIn, ignoredLimit, programFailure, startFailure } from './engine-output.ts'
-import { containerNameOf, folderOf, gateOf } from './places.ts'
-import type { Removal } from './removal.ts'
-import { writeWhenRead } from './variable-pipe.ts'
+import { extractEngineError, findIgnoredLimitWarning, programFailure, startFailure } from './engine-output.ts'
+import { containerNameOf, containerStateFolder, gateOf } from './places.ts'
+import type { ContainerCleanup } from './removal.ts'
+import { writeToNamedPipe } from './variable-pipe.ts'
 
 /** How much initial error output is kept. If the container cannot start, the engine prints the reason there. */
 const HEAD_CHARS_MAX = 4096
@@ -36,7 +36,7 @@ export interface ContainerContext {
   readonly engine: Engine
   readonly call: EngineCall
   readonly run: (spec: ExecutionSpec, reader: OutputReader) => Execution
-  readonly removal: Removal
+  readonly removal: ContainerCleanup
   readonly directory: string
   readonly owner: string
   /** Returns the node's account as seen in a container, and the variables that must be set for it there. @throws CodedError */
@@ -107,14 +107,14 @@ export class ContainerExecution implements Execution {
     const { plain, piped } = splitVariables(all, container.secretNames)
     const own = containerNameOf(owner, executionId)
     const gate = gateOf(directory, name)
-    const envFile = join(folderOf(directory, name), `${own}.env`)
+    const envFile = join(containerStateFolder(directory, name), `${own}.env`)
     const pipe = piped === '' ? undefined : own
     const plan = {
       engine: engine.name,
       spec,
       container,
       name,
-      marks: marksOf(owner, executionId),
+      marks: buildMarkerVariables(owner, executionId),
       envFile,
       pipe,
     }
@@ -157,8 +157,11 @@ export class ContainerExecution implements Execution {
       this.over.signal,
     )
     if (!made.isOk)
-      throw new CodedError('exec.spawn_failed', { command: 'mkfifo', reason: causeIn(made.stderr) })
-    void writeWhenRead(path, text, this.over.signal)
+      throw new CodedError('exec.spawn_failed', {
+        command: 'mkfifo',
+        reason: extractEngineError(made.stderr),
+      })
+    void writeToNamedPipe(path, text, this.over.signal)
   }
 
   private async create(plan: Parameters<typeof createArguments>[0]): Promise<void> {
@@ -167,7 +170,7 @@ export class ContainerExecution implements Execution {
     const { isOk, stderr } = await call(argv, LIMITS.enginePrepareMsMax, this.over.signal)
     rmSync(plan.envFile, { force: true })
     if (!isOk) throw startFailure({ engine: engine.name, image: this.container.image }, stderr)
-    const said = this.spec.limits && ignoredLimit(stderr)
+    const said = this.spec.limits && findIgnoredLimitWarning(stderr)
     if (said !== undefined) throw new CodedError('container.no_limits', { engine: engine.name, said })
   }
 

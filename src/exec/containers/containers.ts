@@ -5,10 +5,10 @@ import type { GuardianClient } from '../guardian-client.ts'
 import type { Leftover } from '../leftovers.ts'
 import { guardianEnvironment, MARK_PREFIX } from '../markers.ts'
 import { type ContainerContext, ContainerExecution } from './container-execution.ts'
-import { type Engine, type EngineCall, type EngineName, engineCall, findEngine } from './engine.ts'
-import { causeIn } from './engine-output.ts'
+import { createEngineCall, type Engine, type EngineCall, type EngineName, findEngine } from './engine.ts'
+import { extractEngineError } from './engine-output.ts'
 import { Images } from './images.ts'
-import { Removal } from './removal.ts'
+import { ContainerCleanup } from './removal.ts'
 import { StartedContainers, writeWrappers } from './wrappers.ts'
 
 /** How long the engine lookup is cached, and so how soon a newly installed engine is found. */
@@ -34,7 +34,7 @@ export class Containers {
   private found:
     | { readonly at: number; readonly engine: Engine | undefined; readonly hasWrappers: boolean }
     | undefined
-  private parts: { readonly removal: Removal; readonly started: StartedContainers } | undefined
+  private parts: { readonly removal: ContainerCleanup; readonly started: StartedContainers } | undefined
   private retry: NodeJS.Timeout | undefined
   private isDockerRootless: boolean | undefined
 
@@ -45,7 +45,7 @@ export class Containers {
       ([name]) => !name.startsWith(MARK_PREFIX),
     )
     this.env = { ...Object.fromEntries(inherited), ...init.env }
-    this.call = engineCall(this.env, this.stopped.signal)
+    this.call = createEngineCall(this.env, this.stopped.signal)
     const run: ContainerContext['run'] = (spec, reader) => init.guardian.run(spec, reader)
     this.images = new Images({ engine: () => this.engine, call: this.call, run })
   }
@@ -60,7 +60,7 @@ export class Containers {
       guardian: { directory, owner },
       logger,
     } = this.init
-    const removal = new Removal({
+    const removal = new ContainerCleanup({
       directory,
       owner,
       logger,
@@ -171,7 +171,8 @@ export class Containers {
         LIMITS.enginePrepareMsMax,
         signal,
       )
-      if (!isOk) throw new CodedError('container.engine_failed', { engine: name, said: causeIn(stderr) })
+      if (!isOk)
+        throw new CodedError('container.engine_failed', { engine: name, said: extractEngineError(stderr) })
       this.isDockerRootless = stdout.includes('name=rootless')
     }
     if (name === 'podman' || uid === 0 || this.isDockerRootless === true) return { user: '0:0', env: {} }

@@ -1,7 +1,7 @@
 /** Reads what podman and Docker print: the progress of a pull, and the causes of failures. */
 import { stripVTControlCharacters } from 'node:util'
-import { CodedError, LIMITS, sizeText } from '../../base/index.ts'
-import { fullNameOf } from './arguments.ts'
+import { CodedError, formatSize, LIMITS } from '../../base/index.ts'
+import { qualifyImageName } from './arguments.ts'
 import type { EngineName } from './engine.ts'
 
 interface About {
@@ -29,7 +29,9 @@ export class PullProgress {
   get line(): string {
     const sum = (field: 'bytes' | 'total'): number =>
       [...this.layers.values()].reduce((all, layer) => all + layer[field], 0)
-    return sum('bytes') < sum('total') ? `${sizeText(sum('bytes'))} of ${sizeText(sum('total'))}` : this.last
+    return sum('bytes') < sum('total')
+      ? `${formatSize(sum('bytes'))} of ${formatSize(sum('total'))}`
+      : this.last
   }
 
   get lastLine(): string {
@@ -59,7 +61,7 @@ const cleaned = (line: string): string =>
     .toWellFormed()
 
 /** Extracts the cause of a failure from stderr, skipping Docker's usage hints and log lines. */
-export function causeIn(stderr: string): string {
+export function extractEngineError(stderr: string): string {
   const lines = stderr
     .split(/[\r\n]/)
     .map((line) => cleaned(line.replace(/[0-9a-f]{64}/g, (id) => id.slice(0, 12))))
@@ -74,8 +76,8 @@ export const isUnknownImage = (stderr: string): boolean =>
   /image not known|no such image|failed to find image/i.test(stderr)
 
 export function pullFailure({ engine, image }: About, line: string): CodedError {
-  const said = causeIn(line)
-  const full = fullNameOf(image)
+  const said = extractEngineError(line)
+  const full = qualifyImageName(image)
   // Docker Hub answers the same for a private image as for one that does not exist.
   if (
     /manifest unknown|name unknown|access.* denied|unauthorized|repository does not exist|: not found/i.test(
@@ -93,11 +95,15 @@ export function startFailure({ engine, image }: About, stderr: string): CodedErr
   if (path !== undefined) return new CodedError('container.no_folder', { image, path })
   if (/could not select device driver|failed to discover GPU vendor/.test(stderr))
     return new CodedError('container.no_gpu_driver')
-  return new CodedError('container.not_started', { engine, image: fullNameOf(image), said: causeIn(stderr) })
+  return new CodedError('container.not_started', {
+    engine,
+    image: qualifyImageName(image),
+    said: extractEngineError(stderr),
+  })
 }
 
 /** Finds the warning that engines print, instead of failing, when they cannot enforce a limit. Missing swap accounting is ignored, because memory is still limited. */
-export function ignoredLimit(stderr: string): string | undefined {
+export function findIgnoredLimitWarning(stderr: string): string | undefined {
   return stderr
     .split('\n')
     .map(cleaned)

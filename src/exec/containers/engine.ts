@@ -29,13 +29,13 @@ export type EngineCall = (
 export function findEngine(setting: EngineName | 'auto' | 'off', env: NodeJS.ProcessEnv): Engine | undefined {
   for (const name of ENGINE_NAMES) {
     const isWanted = setting === name || (setting === 'auto' && (name === 'podman' || mayReachDocker(env)))
-    const path = isWanted ? programIn(env, name) : undefined
+    const path = isWanted ? findProgramOnPath(env, name) : undefined
     if (path !== undefined) return { name, path }
   }
   return undefined
 }
 
-export function programIn(env: NodeJS.ProcessEnv, name: string): string | undefined {
+export function findProgramOnPath(env: NodeJS.ProcessEnv, name: string): string | undefined {
   try {
     return findProgram(name, env['PATH'], '/')
   } catch {
@@ -57,7 +57,7 @@ function mayReachDocker(env: NodeJS.ProcessEnv): boolean {
 }
 
 /** The node's `EngineCall`. The guardian has its own implementation, because it reaps all its children itself. */
-export function engineCall(env: NodeJS.ProcessEnv, stopped: AbortSignal): EngineCall {
+export function createEngineCall(env: NodeJS.ProcessEnv, stopped: AbortSignal): EngineCall {
   return ([program, ...args], timeout, signal) =>
     new Promise((resolve) => {
       const options = {

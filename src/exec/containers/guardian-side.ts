@@ -74,7 +74,7 @@ function innerGroupsOf(found: readonly ProcessInfo[]): readonly number[] {
 export const isMonitor = ({ pid }: ProcessInfo): boolean => readStatus(pid)?.name === 'conmon'
 
 /** @param env contains a marker variable, so that no execution mistakes the engine's client for one of its orphans. */
-export function guardianCall(start: CommandStarter, env: NodeJS.ProcessEnv): EngineCall {
+export function createGuardianEngineCall(start: CommandStarter, env: NodeJS.ProcessEnv): EngineCall {
   return async (argv, timeoutMs) => {
     try {
       const path = findProgram(argv[0], env['PATH'])

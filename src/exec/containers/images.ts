@@ -2,9 +2,9 @@
 import { randomUUID } from 'node:crypto'
 import { CodedError, type ExecutionId, LIMITS } from '../../base/index.ts'
 import { type Execution, type ExecutionSpec, NO_DEADLINE, type OutputReader } from '../execution.ts'
-import { fullNameOf } from './arguments.ts'
+import { qualifyImageName } from './arguments.ts'
 import type { Engine, EngineCall } from './engine.ts'
-import { causeIn, isUnknownImage, PullProgress, pullFailure } from './engine-output.ts'
+import { extractEngineError, isUnknownImage, PullProgress, pullFailure } from './engine-output.ts'
 
 const REPORT_MS = 500
 /** Wide enough for a progress bar with its numbers. */
@@ -44,7 +44,7 @@ export class Images {
     const known = await this.idOf(engine, image, signal)
     if (known !== undefined) return known
     await this.pull(engine, image, (line) => report({ image, engine: engine.name, line }), signal)
-    const id = await this.idOf(engine, fullNameOf(image), signal)
+    const id = await this.idOf(engine, qualifyImageName(image), signal)
     if (id === undefined)
       throw pullFailure({ engine: engine.name, image }, 'it was removed right after its pull')
     return id
@@ -61,7 +61,10 @@ export class Images {
     if (isOk) return stdout.trim().replace(/^sha256:/, '')
     if (isUnknownImage(stderr)) return undefined
     if (/reference format|must be lowercase/.test(stderr)) throw pullFailure({ engine: name, image }, stderr)
-    const failure = new CodedError('container.engine_failed', { engine: name, said: causeIn(stderr) })
+    const failure = new CodedError('container.engine_failed', {
+      engine: name,
+      said: extractEngineError(stderr),
+    })
     // Check the engine first: an error specific to this image must not disable containers for all tasks.
     if (!(await this.works())) this.setProblem(failure)
     throw failure
@@ -112,7 +115,7 @@ export class Images {
     const progress = new PullProgress()
     const decoder = new TextDecoder()
     // Podman would read a name such as `dir:/home/image` as a path of this machine.
-    const source = `${name === 'podman' ? 'docker://' : ''}${fullNameOf(image)}`
+    const source = `${name === 'podman' ? 'docker://' : ''}${qualifyImageName(image)}`
     const execution = this.init.run(
       {
         executionId: `pull-${randomUUID()}` as ExecutionId,

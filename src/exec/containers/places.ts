@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import type { ExecutionId } from '../../base/index.ts'
 
 /** The path of the gate inside the container. */
-export const GATE_INSIDE = '/.populi'
+export const GATE_MOUNT_PATH = '/.populi'
 
 /** Labels containers created for `--image`. Its value is the node's owner marker. */
 export const NODE_LABEL = 'populi.node'
@@ -26,9 +26,11 @@ export function containerNameOf(owner: string, executionId: ExecutionId): string
 export const containersFolder = (directory: string): string => join(directory, 'containers')
 
 /** The folder that holds a container's gate and the state needed to clean up after a crash. */
-export const folderOf = (directory: string, name: string): string => join(containersFolder(directory), name)
+export const containerStateFolder = (directory: string, name: string): string =>
+  join(containersFolder(directory), name)
 
-export const gateOf = (directory: string, name: string): string => join(folderOf(directory, name), 'gate')
+export const gateOf = (directory: string, name: string): string =>
+  join(containerStateFolder(directory, name), 'gate')
 
 /** The part of the gate's path that the kernel shows on every file system. */
 export const gateMarkOf = (name: string): string => `/${name}/gate`
@@ -43,7 +45,7 @@ export function closeGate(directory: string, name: string): boolean {
   }
 }
 
-export function namesIn(folder: string): readonly string[] {
+export function listFolderOrEmpty(folder: string): readonly string[] {
   try {
     return readdirSync(folder)
   } catch (error) {

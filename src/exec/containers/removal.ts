@@ -5,8 +5,8 @@ import { z } from 'zod'
 import { LIMITS, type Logger } from '../../base/index.ts'
 import type { TaskFolder } from '../execution.ts'
 import { ENGINE_NAMES, type Engine, type EngineCall } from './engine.ts'
-import { causeIn } from './engine-output.ts'
-import { closeGate, containersFolder, folderOf, NODE_LABEL, namesIn } from './places.ts'
+import { extractEngineError } from './engine-output.ts'
+import { closeGate, containerStateFolder, containersFolder, listFolderOrEmpty, NODE_LABEL } from './places.ts'
 
 const markerSchema = z.object({
   engine: z.object({ name: z.enum(ENGINE_NAMES), path: z.string() }),
@@ -22,7 +22,7 @@ interface RemovalInit {
   readonly onLeft: () => void
 }
 
-export class Removal {
+export class ContainerCleanup {
   private readonly init: RemovalInit
   /** The containers of running executions. */
   private readonly kept = new Set<string>()
@@ -44,12 +44,12 @@ export class Removal {
 
   /** With rootless podman, `tar` or `chown` in a container can assign files to other uids, so that the account cannot read or delete them. */
   async repairOwners(name: string): Promise<void> {
-    const track = this.read(name)
-    const folders = track?.folders.filter((path) => existsSync(path)) ?? []
-    if (track?.engine.name !== 'podman' || process.getuid?.() === 0 || folders.length === 0) return
+    const record = this.read(name)
+    const folders = record?.folders.filter((path) => existsSync(path)) ?? []
+    if (record?.engine.name !== 'podman' || process.getuid?.() === 0 || folders.length === 0) return
     const strange = ['-xdev', '(', '!', '-uid', '0', '-o', '!', '-gid', '0', ')']
     const argv = [
-      track.engine.path,
+      record.engine.path,
       'unshare',
       'find',
       ...folders,
@@ -64,7 +64,7 @@ export class Removal {
     const { isOk, stderr } = await this.init.call(argv, LIMITS.enginePrepareMsMax)
     if (!isOk)
       this.init.logger.warn(
-        { name, said: causeIn(stderr) },
+        { name, said: extractEngineError(stderr) },
         'files of a container may belong to another user',
       )
   }
@@ -88,7 +88,7 @@ export class Removal {
 
   /** The containers that belong to no running execution. */
   get left(): readonly string[] {
-    return namesIn(containersFolder(this.init.directory)).filter((name) => !this.kept.has(name))
+    return listFolderOrEmpty(containersFolder(this.init.directory)).filter((name) => !this.kept.has(name))
   }
 
   /** Retries pending removals, if any. Also removes containers that the engine created after the node gave up. @returns whether none is left. */
@@ -125,13 +125,17 @@ export class Removal {
       ...names,
     ] as const
     const { isOk, stderr } = await this.init.call(argv, LIMITS.engineEndMsMax)
-    if (!isOk) this.init.logger.warn({ names, said: causeIn(stderr) }, 'a container could not be removed yet')
+    if (!isOk)
+      this.init.logger.warn(
+        { names, said: extractEngineError(stderr) },
+        'a container could not be removed yet',
+      )
     return isOk
   }
 
   private forget(name: string): void {
     try {
-      rmSync(folderOf(this.init.directory, name), { recursive: true, force: true })
+      rmSync(containerStateFolder(this.init.directory, name), { recursive: true, force: true })
     } catch (err) {
       this.init.logger.warn({ err }, 'the note of a container could not be removed')
     }
@@ -147,6 +151,6 @@ export class Removal {
   }
 
   private markerPath(name: string): string {
-    return join(folderOf(this.init.directory, name), 'note.json')
+    return join(containerStateFolder(this.init.directory, name), 'note.json')
   }
 }

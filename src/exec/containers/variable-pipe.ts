@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 const POLL_MS = 10
 
 /** Waits until the shell opens the pipe, or the gate is gone. */
-export async function writeWhenRead(path: string, text: string, ended: AbortSignal): Promise<void> {
+export async function writeToNamedPipe(path: string, text: string, ended: AbortSignal): Promise<void> {
   while (!ended.aborted) {
     try {
       const fd = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK)

@@ -5,8 +5,8 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
-import { ENGINE_NAMES, type EngineCall, programIn } from './engine.ts'
-import { EXECUTION_LABEL, namesIn } from './places.ts'
+import { ENGINE_NAMES, type EngineCall, findProgramOnPath } from './engine.ts'
+import { EXECUTION_LABEL, listFolderOrEmpty } from './places.ts'
 
 export const wrappersFolder = (directory: string): string => join(directory, 'bin')
 const stateFolder = (directory: string): string => join(directory, 'started')
@@ -84,7 +84,9 @@ exec "$real" "$@"
 export function writeWrappers(directory: string, owner: string, env: NodeJS.ProcessEnv): boolean {
   const folder = wrappersFolder(directory)
   // `PATH` cannot name a folder with a colon.
-  const installed = ENGINE_NAMES.filter((name) => !folder.includes(':') && programIn(env, name) !== undefined)
+  const installed = ENGINE_NAMES.filter(
+    (name) => !folder.includes(':') && findProgramOnPath(env, name) !== undefined,
+  )
   for (const name of ENGINE_NAMES) {
     const [path, script] = [join(folder, name), wrapperScript(name, owner)]
     if (!installed.includes(name)) rmSync(path, { force: true })
@@ -110,7 +112,7 @@ export class StartedContainers {
   }
 
   get executions(): readonly string[] {
-    return namesIn(this.folder)
+    return listFolderOrEmpty(this.folder)
   }
 
   has(executionId: string): boolean {
@@ -120,7 +122,7 @@ export class StartedContainers {
   /** @returns whether every engine has confirmed that none of the execution's containers is running. */
   async stop(executionId: string): Promise<boolean> {
     const folder = join(this.folder, executionId)
-    const ends = namesIn(folder).map((file) => {
+    const ends = listFolderOrEmpty(folder).map((file) => {
       const words = readFileSync(join(folder, file), 'utf8').split('\0').slice(0, -1)
       return (
         words.pop() !== NOTICE_END || this.stopAt(['env', ...words], executionId, file.startsWith('docker'))

@@ -1,4 +1,4 @@
-import { framesIn } from '../frames.ts'
+import { createFrameSplitter } from '../frames.ts'
 
 /**
  * One output stream of a host during one call: the handler's output up to the mark of the call, and on `stdout` the
@@ -14,7 +14,7 @@ export class MarkedOutput {
 
   constructor(mark: Buffer) {
     this.mark = mark
-    this.readFrame = framesIn((frame) => {
+    this.readFrame = createFrameSplitter((frame) => {
       this.frame ??= frame
     })
   }

@@ -14,4 +14,4 @@ export const anywhereFeature = defineFeature({
   tasksOfMesh,
 })
 
-export type { Anywhere } from './node/index.ts'
+export type { TaskLookupService } from './node/index.ts'

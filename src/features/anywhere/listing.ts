@@ -7,7 +7,7 @@ import type {
   TaskPage,
   TaskQuery,
   TaskView,
-  Unasked,
+  UnqueriedNode,
 } from '../../node/control/index.ts'
 
 export type Page = Pick<TaskPage, 'tasks' | 'next'>
@@ -30,7 +30,7 @@ export const wordsOf = ({ text = '' }: TaskQuery): readonly string[] => text.toL
 const isOverview = (query: TaskQuery): boolean =>
   query.members !== 'all' && (query.name ?? query.idPrefix ?? wordsOf(query)[0]) === undefined
 
-export function fits(task: TaskView, query: TaskQuery): boolean {
+export function matchesTaskQuery(task: TaskView, query: TaskQuery): boolean {
   const { states, sinceUnixMs = 0, name, idPrefix = '', node, members, partOf, before } = query
   const { taskId, endedUnixMs = Number.POSITIVE_INFINITY } = task
   // A worker does not have the parent array, so it lists each array member separately.
@@ -48,15 +48,15 @@ export function fits(task: TaskView, query: TaskQuery): boolean {
 }
 
 /** Lower is better: the journal, the submitter's own history, and then what other machines know. */
-export const rankOf = ({ source }: TaskView): number =>
+export const rankTaskSource = ({ source }: TaskView): number =>
   source === undefined ? 0 : { history: 1, worker: 2, note: 3 }[source]
 
 /** The merged page stops at the newest `next` cursor of any source, because that source may have more tasks past it. */
-export function merged(pages: readonly Page[], limit: number): Page {
+export function mergeTaskPages(pages: readonly Page[], limit: number): Page {
   const best = new Map<string, TaskView>()
   for (const task of pages
     .flatMap(({ tasks }) => tasks)
-    .toSorted((one, other) => rankOf(one) - rankOf(other)))
+    .toSorted((one, other) => rankTaskSource(one) - rankTaskSource(other)))
     if (!best.has(task.taskId)) best.set(task.taskId, task)
   const [end] = pages.flatMap(({ next }) => next ?? []).toSorted(newestFirst)
   const all = [...best.values()].filter((task) => !end || newestFirst(task, end) <= 0).sort(newestFirst)
@@ -65,10 +65,13 @@ export function merged(pages: readonly Page[], limit: number): Page {
 }
 
 export const pageOf = (tasks: readonly TaskView[], query: TaskQuery): Page =>
-  merged([{ tasks: tasks.filter((task) => fits(task, query)), next: undefined }], query.limit)
+  mergeTaskPages(
+    [{ tasks: tasks.filter((task) => matchesTaskQuery(task, query)), next: undefined }],
+    query.limit,
+  )
 
 /** Drops the secrets and truncates the command, for storage in the history or for sending to other machines. */
-export function shortened({ secrets: _, ...task }: TaskView): TaskView {
+export function abridgeTaskView({ secrets: _, ...task }: TaskView): TaskView {
   const argv: string[] = []
   let left: number = LIMITS.listedCommandCharsMax
   for (const word of task.argv) {
@@ -80,11 +83,11 @@ export function shortened({ secrets: _, ...task }: TaskView): TaskView {
 }
 
 /** One clause for each machine whose tasks are missing, to append to a sentence. */
-export const unaskedText = (unasked: readonly Unasked[]): string =>
+export const formatUnaskedNodes = (unasked: readonly UnqueriedNode[]): string =>
   unasked.map(({ node, why }) => `; the tasks of ${node} are missing, because ${why}`).join('')
 
 /** Builds a detail view with empty fields for a task of which only the summary is known. */
-export const bareDetail = (task: TaskView): TaskDetailView => ({
+export const buildEmptyTaskDetail = (task: TaskView): TaskDetailView => ({
   ...task,
   history: [],
   runs: [],

@@ -35,7 +35,10 @@ export const ANYWHERE_CALLS = {
 export const isWholeId = (typed: string): boolean => /^[1-9]\d{12,15}$/.test(typed)
 
 /** Resolves an argument that may name either a task or a machine. @returns `undefined` if no task matches. @throws CodedError `task.ambiguous` */
-export async function taskNamed(control: Pick<Control, 'as'>, typed: string): Promise<TaskId | undefined> {
+export async function findTaskIdByName(
+  control: Pick<Control, 'as'>,
+  typed: string,
+): Promise<TaskId | undefined> {
   if (isWholeId(typed)) return typed as TaskId
   try {
     return (await control.as('node', ANYWHERE_CALLS).findTask({ typed, ends: false })).task.taskId
@@ -45,4 +48,4 @@ export async function taskNamed(control: Pick<Control, 'as'>, typed: string): Pr
   }
 }
 
-export { shortened } from './listing.ts'
+export { abridgeTaskView } from './listing.ts'

@@ -14,7 +14,7 @@ import {
   text,
   unixMsField,
 } from '../../node/control/index.ts'
-import { GIVES } from '../../node/roles/index.ts'
+import { SUBMITTING_ROLES } from '../../node/roles/index.ts'
 
 const artifactsRequestSchema = z.object({
   /** The absolute path of a file on this machine, which becomes an artifact of the task. */
@@ -47,7 +47,7 @@ export type ArtifactsView = z.infer<typeof artifactsSchema>
 export const ARTIFACT_CALLS = {
   artifacts: call({
     route: 'POST /v1/tasks/:id/artifacts',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: artifactsRequestSchema,
     output: artifactsSchema,
     isSlow: true,
@@ -59,7 +59,7 @@ export const ARTIFACT_CALLS = {
   /** The content of one artifact. */
   artifact: streamCall({
     route: 'POST /v1/tasks/:id/artifact',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: z.object({ name: text }),
     output: logEventSchema as z.ZodType<LogEvent>,
     atWorker: true,

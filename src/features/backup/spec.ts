@@ -1,5 +1,10 @@
 import { z } from 'zod'
-import { aboutThis, type LogEvent, logEventSchema, streamCall } from '../../node/control/index.ts'
+import {
+  interruptionWithStatusHint,
+  type LogEvent,
+  logEventSchema,
+  streamCall,
+} from '../../node/control/index.ts'
 import { ADMIN } from '../../node/roles/index.ts'
 
 export const BACKUP_CALLS = {
@@ -9,7 +14,7 @@ export const BACKUP_CALLS = {
     roles: ADMIN,
     input: z.object({}),
     output: logEventSchema as z.ZodType<LogEvent>,
-    about: aboutThis('the backup'),
+    about: interruptionWithStatusHint('the backup'),
     audit: () => ({ action: 'mesh.backup', subject: '' }),
   }),
 }

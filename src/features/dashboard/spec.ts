@@ -34,7 +34,7 @@ const waySchema = z.object({
   /** The address of a tunnel or proxy that leads to the page's port on loopback. */
   via: optional(z.url({ protocol: /^https$/ }).max(LIMITS.addressBytesMax)),
 })
-export type PageWay = z.infer<typeof waySchema>
+export type PageAccessRoute = z.infer<typeof waySchema>
 
 const pageLinkRequestSchema = waySchema.extend({
   /** Absent: all rights. */

@@ -3,12 +3,12 @@ import { join } from 'node:path'
 import { commandLine } from '../../base/index.ts'
 
 /** Marks that the rule was added. The command creates this file because ordinary accounts cannot read polkit's rules. */
-export const sleepRuleMark = (dataDir: string): string => join(dataDir, 'sleep-rule-added')
+export const sleepRuleMarkerPath = (dataDir: string): string => join(dataDir, 'sleep-rule-added')
 
-export const allowSleepLock = (user: string, dataDir: string): string =>
-  `\`${addRule('inhibit-block-sleep', user, `populi-${user}`)} && ${commandLine(['touch', sleepRuleMark(dataDir)])}\``
+export const sleepLockRuleCommand = (user: string, dataDir: string): string =>
+  `\`${addRule('inhibit-block-sleep', user, `populi-${user}`)} && ${commandLine(['touch', sleepRuleMarkerPath(dataDir)])}\``
 
-export const allowSuspend = (user: string): string =>
+export const suspendRuleCommand = (user: string): string =>
   `\`${addRule('suspend', user, `populi-suspend-${user}`)}\``
 
 function addRule(action: string, user: string, file: string): string {
@@ -19,4 +19,4 @@ function addRule(action: string, user: string, file: string): string {
 
 /** Advice for an account that lacks the rule, worded as part of a sentence. */
 export const sleepRuleAdvice = (user: string, dataDir: string): string =>
-  `polkit lets ${user} keep this machine awake only while logged in at its screen, so it may suspend in the middle of a task; to allow that always, run ${allowSleepLock(user, dataDir)}`
+  `polkit lets ${user} keep this machine awake only while logged in at its screen, so it may suspend in the middle of a task; to allow that always, run ${sleepLockRuleCommand(user, dataDir)}`

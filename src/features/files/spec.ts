@@ -3,10 +3,10 @@
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import {
-  aboutThis,
   absent,
   call,
   count,
+  interruptionWithStatusHint,
   list,
   NO_AUDIT,
   nodeIdField,
@@ -17,7 +17,7 @@ import {
   taskSchema,
   text,
 } from '../../node/control/index.ts'
-import { ADMIN, ALL, GIVES } from '../../node/roles/index.ts'
+import { ADMIN, ALL, SUBMITTING_ROLES } from '../../node/roles/index.ts'
 
 const end = z.object({
   /** A machine or a task. Absent: this machine, with an absolute path. */
@@ -101,7 +101,7 @@ export const FILES_CALLS = {
     input: copyRequestSchema,
     output: copyNoticeSchema,
     lastEvent: 'copied',
-    about: aboutThis('the copy'),
+    about: interruptionWithStatusHint('the copy'),
     audit: ({ from, to }) => {
       const subject = `${placeOf(from)} to ${placeOf(to)}`
       return {
@@ -123,7 +123,7 @@ export const FILES_CALLS = {
   /** One snapshot for the processes of a pool. It is kept for a day after its last use. */
   snapshot: call({
     route: 'POST /v1/snapshots',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: snapshotRequestSchema,
     output: snapshotSchema,
     isSlow: true,
@@ -141,7 +141,7 @@ export const FILES_CALLS = {
   /** Downloads or deletes the results of a task that wait at its worker. */
   results: call({
     route: 'POST /v1/tasks/:id/files',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: resultsRequestSchema,
     output: taskSchema,
     isSlow: true,

@@ -2,7 +2,7 @@
 
 import { defineFeature } from '../feature.ts'
 import { addAbsence } from './cli/absence.ts'
-import { addDepends, stopsWith } from './cli/depends.ts'
+import { addDepends, listShutdownBlockers } from './cli/depends.ts'
 import { addLeave } from './cli/leave.ts'
 import { FLEET_CALLS } from './spec.ts'
 
@@ -11,5 +11,5 @@ export const fleetFeature = defineFeature({
   calls: FLEET_CALLS,
   load: () => import('./node/index.ts'),
   commands: [addDepends, addAbsence, addLeave],
-  stopsWith,
+  stopsWith: listShutdownBlockers,
 })

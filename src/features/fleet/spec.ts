@@ -42,10 +42,10 @@ export type DependsView = z.infer<typeof dependsSchema>
 const dependsRequestSchema = z.object({ node: text })
 export type DependsRequest = z.infer<typeof dependsRequestSchema>
 
-export const absenceSpan = z.int().min(LIMITS.absenceMsMin).max(LIMITS.absenceMsMax)
+export const absenceDurationSchema = z.int().min(LIMITS.absenceMsMin).max(LIMITS.absenceMsMax)
 
 /** The absent machine's report after it has reconnected. */
-export const returnSchema = z.object({
+export const returnReportSchema = z.object({
   /** The time from reconnecting until the machine was up to date. Absent if it has reached no leader. */
   tookMs: optional(count),
   /** Tasks that ran and ended on the machine while it was disconnected. */
@@ -55,7 +55,7 @@ export const returnSchema = z.object({
   startedOnce: count,
   troubles: z.array(fleetText).max(LIMITS.absenceProblemsMax).readonly(),
 })
-export type ReturnReport = z.infer<typeof returnSchema>
+export type ReturnReport = z.infer<typeof returnReportSchema>
 
 export const evidenceSchema = z.object({
   /** How long the machine has been disconnected so far, and for how much of that time the observer was not running. */
@@ -63,7 +63,7 @@ export const evidenceSchema = z.object({
   unwatchedMs: count,
   dueTimes: z.object({ all: count, ran: count }),
   leases: z.object({ asked: count, granted: count }),
-  back: optional(returnSchema),
+  back: optional(returnReportSchema),
 })
 
 export const absenceSchema = z.object({
@@ -71,7 +71,7 @@ export const absenceSchema = z.object({
   /** The admin that collects the evidence. */
   observer: nodeIdField,
   fromUnixMs: unixMsField,
-  forMs: absenceSpan,
+  forMs: absenceDurationSchema,
   state: z.enum(['away', 'returning', 'passed', 'failed']),
   /** Not set on the machine under test while it cannot reach the observer. */
   evidence: absent(evidenceSchema),
@@ -81,7 +81,7 @@ export const absenceSchema = z.object({
 export type AbsenceView = z.infer<typeof absenceSchema>
 
 const absenceRequestSchema = z.discriminatedUnion('does', [
-  z.object({ does: z.literal('begin'), node: text, forMs: absenceSpan, anyway: z.boolean() }),
+  z.object({ does: z.literal('begin'), node: text, forMs: absenceDurationSchema, anyway: z.boolean() }),
   z.object({ does: z.enum(['show', 'end']), node: text }),
 ])
 export type AbsenceRequest = z.infer<typeof absenceRequestSchema>

@@ -2,8 +2,8 @@
 
 import { z } from 'zod'
 import {
-  aboutThis,
   absent,
+  interruptionWithStatusHint,
   NO_AUDIT,
   nodeIdField,
   optional,
@@ -11,7 +11,7 @@ import {
   taskIdField,
   text,
 } from '../../node/control/index.ts'
-import { GIVES } from '../../node/roles/index.ts'
+import { SUBMITTING_ROLES } from '../../node/roles/index.ts'
 
 const port = z.int().min(1).max(65_535)
 
@@ -53,10 +53,10 @@ export const FORWARD_CALLS = {
   /** Opens a port of another machine on this machine's loopback, until the caller disconnects or the task ends. */
   forward: streamCall({
     route: 'POST /v1/forward',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: forwardRequestSchema,
     output: forwardNoticeSchema,
-    about: aboutThis('the forward'),
+    about: interruptionWithStatusHint('the forward'),
     audit: NO_AUDIT,
   }),
 }

@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import { call, list, nodeIdField, optional, text } from '../../node/control/index.ts'
-import { RUNS } from '../../node/roles/index.ts'
+import { EXECUTING_ROLES } from '../../node/roles/index.ts'
 
 const guestsSchema = z.object({
   lends: z.boolean(),
@@ -16,7 +16,7 @@ export const GUESTS_CALLS = {
   /** Trusts or confines a submitter on this machine, tests the sandbox, and returns the effective settings. */
   guests: call({
     route: 'POST /v1/guests',
-    roles: RUNS,
+    roles: EXECUTING_ROLES,
     input: z.object({ change: optional(z.object({ node: text, isTrusted: z.boolean() })) }),
     output: guestsSchema,
     audit: ({ change }) =>

@@ -3,28 +3,28 @@
 import { isIP } from 'node:net'
 import { LIMITS, MiB } from '../../base/index.ts'
 import {
-  acceptedBy,
-  hostAndPort,
+  describeAcceptedValues,
+  durationMsKind,
   isLoopback,
   listKind,
   mapKind,
-  namedLines,
+  parseNameValueLines,
   Refused,
   setting,
   sizeKind,
-  spanKind,
+  splitHostPort,
   switchKind,
   textKind,
   type ValueKind,
   type ValuesOf,
   wordKind,
 } from '../../base/values/index.ts'
-import { type StartedModel, type StartTable, startedModel, startTableKind } from './start-table.ts'
+import { parseStartedModel, type StartedModel, type StartTable, startTableKind } from './start-table.ts'
 
 /** `8000`, `localhost:8000` and `http://127.0.0.1:8000/v1` all become `127.0.0.1:8000`. */
 const addressKind = wordKind('an address with a port', (text) => {
   const bare = text.replace(/^http:\/\//i, '').replace(/(\/v1)?\/?$/, '')
-  const { host: typed, port } = hostAndPort(/^\d+$/.test(bare) ? `:${bare}` : bare)
+  const { host: typed, port } = splitHostPort(/^\d+$/.test(bare) ? `:${bare}` : bare)
   const host = typed === '' || typed.toLowerCase() === 'localhost' ? '127.0.0.1' : typed
   if (port === undefined || Number(port) > 65_535 || isIP(host) === 0) return new Refused()
   return `${host.includes(':') ? `[${host}]` : host}:${Number(port)}`
@@ -33,7 +33,7 @@ const addressKind = wordKind('an address with a port', (text) => {
 const serverKind = mapKind(addressKind, (given) => {
   // Servers that listen on all interfaces print this as their address.
   const address = given.replace(/^0\.0\.0\.0:/, '127.0.0.1:')
-  return isLoopback(hostAndPort(address).host)
+  return isLoopback(splitHostPort(address).host)
     ? address
     : new Refused(`${address} is not on loopback; a server of another machine is shared by the node there`)
 })
@@ -60,7 +60,7 @@ function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Read
     read: (given) => {
       if (typeof given !== 'string' && (typeof given !== 'object' || Array.isArray(given)))
         return new Refused()
-      const entries = typeof given === 'string' ? namedLines(given) : Object.entries(given ?? {})
+      const entries = typeof given === 'string' ? parseNameValueLines(given) : Object.entries(given ?? {})
       if (entries.length > LIMITS.modelsMax) return new Refused(`it has more than ${LIMITS.modelsMax} names`)
       const values = new Map<string, Value>()
       for (const [name, written] of entries) {
@@ -69,7 +69,8 @@ function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Read
         const value = kind.read(written)
         const advice =
           value instanceof Refused && value.why === undefined ? '; write a name with a dot in quotes' : ''
-        if (value instanceof Refused) return new Refused(`${name} needs ${acceptedBy(kind, value)}${advice}`)
+        if (value instanceof Refused)
+          return new Refused(`${name} needs ${describeAcceptedValues(kind, value)}${advice}`)
         values.set(name, value)
       }
       return Object.fromEntries(values)
@@ -176,7 +177,7 @@ export const MODELS_SETTINGS = {
     key: 'models.waitMs',
     env: ['POPULI_MODELS_WAIT_MS'],
     flag: 'models-wait-ms',
-    kind: spanKind(0, 24 * 3_600_000),
+    kind: durationMsKind(0, 24 * 3_600_000),
     default: 60_000,
     doc: 'How long a request waits when no server can take it now but one may soon. The time in which a model loads does not count.',
   }),
@@ -211,7 +212,7 @@ export const modelsConfig = (values: Values): ModelsConfig => ({
   servers: values.modelsServers,
   origins: values.modelsOrigins,
   aliases: values.modelsAliases,
-  start: Object.entries(values.modelsStart).map(([name, table]) => startedModel(name, table)),
+  start: Object.entries(values.modelsStart).map(([name, table]) => parseStartedModel(name, table)),
   memoryMib: values.modelsMemoryMib,
   keyFiles: Object.fromEntries(
     Object.entries(values.modelsKeyFiles).map(([name, path]) => [serverIdOf(name), path]),

@@ -3,10 +3,10 @@
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import {
-  aboutThis,
   absent,
   call,
   count,
+  interruptionWithStatusHint,
   list,
   nodeIdField,
   number,
@@ -101,7 +101,7 @@ export const MODELS_CALLS = {
     input: copyModelRequestSchema,
     output: copyModelNoticeSchema,
     lastEvent: 'copied',
-    about: aboutThis('the copy'),
+    about: interruptionWithStatusHint('the copy'),
     audit: ({ model, to, replaces }) => {
       const subject = `${model} to ${to}`
       const action = replaces ? 'models.replace' : 'models.copy'

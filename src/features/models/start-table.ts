@@ -2,15 +2,15 @@
 
 import { GPU_KINDS, type GpuKind, LIMITS, MiB } from '../../base/index.ts'
 import {
-  acceptedBy,
+  describeAcceptedValues,
   durationKind,
+  integerKind,
   listKind,
+  parseValueOrThrow,
   Refused,
   sizeKind,
   textKind,
   type ValueKind,
-  valueFrom,
-  wholeKind,
   wordKind,
 } from '../../base/values/index.ts'
 
@@ -48,11 +48,15 @@ const PORT_WORD = /\$PORT\b|\$\{PORT\}/g
 const RPC_WORD = /\$RPC\b|\$\{RPC\}/g
 
 /** Replaces `~/` at the beginning of a word, as a shell does. */
-export const withHome = (command: readonly string[], home: string): readonly string[] =>
+export const expandHomeInCommand = (command: readonly string[], home: string): readonly string[] =>
   command.map((word) => word.replace(/^(--?[\w-]+=)?~\//, (_, option = '') => `${option}${home}/`))
 
 /** @param rpc the addresses of the helpers. Without them `$RPC` stays, because it may be meant for a shell. */
-export const commandWith = (command: readonly string[], port: number, rpc?: string): readonly string[] =>
+export const fillCommandPlaceholders = (
+  command: readonly string[],
+  port: number,
+  rpc?: string,
+): readonly string[] =>
   command.map((word) => word.replace(PORT_WORD, String(port)).replace(RPC_WORD, (found) => rpc ?? found))
 
 const commandKind = (example: string): ValueKind<readonly string[]> => ({
@@ -95,7 +99,8 @@ function tableKind<Of extends Kinds, Value>(
         const kind = Object.hasOwn(kinds, key) ? kinds[key] : undefined
         if (kind === undefined) return new Refused(`${key} is none of them${adviceOn(key, written)}`)
         const value = kind.read(written)
-        if (value instanceof Refused) return new Refused(`${key} must be ${acceptedBy(kind, value)}`)
+        if (value instanceof Refused)
+          return new Refused(`${key} must be ${describeAcceptedValues(kind, value)}`)
         values.set(key, value)
       }
       return build(Object.fromEntries(values) as Read<Of>)
@@ -104,7 +109,7 @@ function tableKind<Of extends Kinds, Value>(
 }
 
 const GPU_KEYS = {
-  gpus: wholeKind(0, LIMITS.gpuDevicesMax),
+  gpus: integerKind(0, LIMITS.gpuDevicesMax),
   gpu_kind: wordKind(
     GPU_KINDS.join(' or '),
     (text) => GPU_KINDS.find((kind) => kind === text) ?? new Refused(),
@@ -122,7 +127,7 @@ const programOf = ({ command, gpus, gpu_kind, min_vram }: Read<typeof GPU_KEYS>)
 const helpersKind = tableKind(
   {
     command: commandKind('["rpc-server", "--port", "$PORT"]'),
-    machines: wholeKind(1, LIMITS.modelHelpersMax),
+    machines: integerKind(1, LIMITS.modelHelpersMax),
     on: listKind(textKind('a name', LIMITS.idBytesMax), {
       accepts: 'a list of machines',
       max: LIMITS.modelHelpersMax,
@@ -183,7 +188,7 @@ function fromJson(text: string): unknown {
   }
 }
 
-export const startedModel = (name: string, table: StartTable): StartedModel => ({
+export const parseStartedModel = (name: string, table: StartTable): StartedModel => ({
   name,
-  ...valueFrom(serverKind, 'models.start', table),
+  ...parseValueOrThrow(serverKind, 'models.start', table),
 })

@@ -1,5 +1,5 @@
 /** The settings for OpenTelemetry. The standard variables `OTEL_…` are read in `node/otel-options.ts`, because a wrong one must not stop a node. */
-import { olderText, Refused, setting, switchKind, textKind, wordKind } from '../../base/values/index.ts'
+import { parseLegacyText, Refused, setting, switchKind, textKind, wordKind } from '../../base/values/index.ts'
 
 export interface OtelConfig {
   readonly endpoint: string | undefined
@@ -40,7 +40,7 @@ export const OTEL_SETTINGS = {
     flag: 'otel-audit',
     kind: switchKind,
     default: false,
-    older: olderText,
+    older: parseLegacyText,
     doc: 'Whether the collector also gets each entry of the audit log, as a log record `populi_control_event`.',
   }),
 } as const

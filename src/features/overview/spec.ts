@@ -7,8 +7,8 @@ import {
   bannerSchema,
   call,
   count,
+  gpuHourSchema,
   gpuSchema,
-  hourSchema,
   leaseIdField,
   list,
   NO_AUDIT,
@@ -26,7 +26,7 @@ import { ADMIN, ALL } from '../../node/roles/index.ts'
 
 const busyGpuSchema = gpuSchema.extend({
   /** Absent where only the record of the machine is known. */
-  hour: optional(hourSchema),
+  hour: optional(gpuHourSchema),
 })
 
 const loadShape = nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape
@@ -70,7 +70,7 @@ const taskShape = {
 const reportedTaskSchema = z.object({ ...taskShape, createdAgoMs: count, inStateMs: count })
 
 /** One machine's report to another. Times are ages, because their clocks may differ. */
-export const partSchema = z.object({
+export const overviewPartSchema = z.object({
   ...loadShape,
   gpus: list(busyGpuSchema),
   usage: optional(usageSchema),
@@ -90,7 +90,7 @@ export const partSchema = z.object({
     }),
   ),
 })
-export type OverviewPart = z.infer<typeof partSchema>
+export type OverviewPart = z.infer<typeof overviewPartSchema>
 
 const machineSchema = nodeSchema.extend({
   ...loadShape,

@@ -2,12 +2,12 @@
 
 import { LAUNCHER_TOKEN } from '../../base/index.ts'
 import { defineFeature } from '../feature.ts'
-import { LAUNCHER, RAY_OPTION } from './spec.ts'
+import { RAY_LAUNCHER_VARIABLE, RAY_OPTION } from './spec.ts'
 
 export const rayFeature = defineFeature({
   name: 'ray',
   calls: {},
   taskOptions: [RAY_OPTION],
-  variables: [LAUNCHER, LAUNCHER_TOKEN],
+  variables: [RAY_LAUNCHER_VARIABLE, LAUNCHER_TOKEN],
   load: () => import('./node/index.ts'),
 })

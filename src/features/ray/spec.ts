@@ -1,7 +1,7 @@
 import type { TaskOption } from '../../node/task-options/index.ts'
 
 /** The variable with the code of the launcher, which would make lists of processes unreadable as an argument. */
-export const LAUNCHER = 'POPULI_RAY_LAUNCHER'
+export const RAY_LAUNCHER_VARIABLE = 'POPULI_RAY_LAUNCHER'
 
 export const RAY_OPTION: TaskOption = {
   flag: '--ray',

@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
-import { durationText } from '../../base/values/index.ts'
+import { formatDuration } from '../../base/values/index.ts'
 import {
   type AuditEntry,
   absent,
@@ -53,10 +53,10 @@ const replaySchema = z.object({
 })
 export type ReplayView = z.infer<typeof replaySchema>
 
-export const mutingChange = (forMs: number): AuditEntry =>
+export const buildMuteAuditEntry = (forMs: number): AuditEntry =>
   forMs === 0
     ? { action: 'rules.unmute', subject: '' }
-    : { action: 'rules.mute', subject: durationText(forMs) }
+    : { action: 'rules.mute', subject: formatDuration(forMs) }
 
 export const REACTIONS_CALLS = {
   /** Shows, reloads or mutes the rules, or sends a test message. */
@@ -67,7 +67,7 @@ export const REACTIONS_CALLS = {
     output: reactionsSchema,
     isSlow: ({ does }) => does === 'send',
     audit: (asked) => {
-      if (asked.does === 'mute') return mutingChange(asked.forMs)
+      if (asked.does === 'mute') return buildMuteAuditEntry(asked.forMs)
       return asked.does === 'reload' ? { action: 'rules.reload', subject: '' } : undefined
     },
   }),

@@ -32,7 +32,7 @@ export type Canary = z.infer<typeof canarySchema>
 
 const wishSchema = canarySchema.extend({ share: optional(canarySchema.shape.share) })
 /** The options of `rollout start` and `rollout next`. An empty list means that the option was not given. */
-export type CanaryWish = z.infer<typeof wishSchema>
+export type CanaryOptions = z.infer<typeof wishSchema>
 
 const rolloutRequestSchema = z.discriminatedUnion('does', [
   /** Without a feature: remote work, and the other features that are in use. */
@@ -100,7 +100,7 @@ export const isReaction = ({ type, detail }: NodeEvent): boolean =>
   !['message.speak', 'rules.mute'].includes(String(detail['action']))
 
 /** The ids of the reactions that were marked as wrong in these entries of the audit log. */
-export const wrongIds = (entries: readonly NodeEvent[]): ReadonlySet<number> =>
+export const findWrongReactionIds = (entries: readonly NodeEvent[]): ReadonlySet<number> =>
   new Set(
     entries
       .filter(({ type, detail }) => type === 'control:done' && detail['action'] === 'reaction.wrong')

@@ -2,7 +2,7 @@
 
 import { defineFeature } from '../feature.ts'
 import { addApply, addDev } from './cli/apply.ts'
-import { addSchedule, schedulesBy } from './cli/schedule.ts'
+import { addSchedule, listSchedulesByAuthors } from './cli/schedule.ts'
 import { SCHEDULE_CALLS } from './spec.ts'
 
 export const schedulesFeature = defineFeature({
@@ -10,5 +10,5 @@ export const schedulesFeature = defineFeature({
   calls: SCHEDULE_CALLS,
   load: () => import('./node/index.ts'),
   commands: [addSchedule, addApply, addDev],
-  endsWith: schedulesBy,
+  endsWith: listSchedulesByAuthors,
 })

@@ -119,7 +119,7 @@ const schedulesSchema = z.object({
 })
 export type SchedulesView = z.infer<typeof schedulesSchema>
 
-export const givenScheduleSchema = runRequestSchema
+export const scheduleInputSchema = runRequestSchema
   .pick({
     argv: true,
     env: true,
@@ -131,7 +131,7 @@ export const givenScheduleSchema = runRequestSchema
     retries: true,
   })
   .extend({ cron: text, zone: text, lateMs: count.max(LIMITS.scheduleLateMsMax) })
-export type GivenSchedule = z.infer<typeof givenScheduleSchema>
+export type ScheduleInput = z.infer<typeof scheduleInputSchema>
 
 const name = text
 
@@ -143,12 +143,12 @@ const scheduleRequestSchema = z.discriminatedUnion('does', [
   z.object({
     does: z.literal('add'),
     name,
-    settings: givenScheduleSchema,
+    settings: scheduleInputSchema,
     replaces: z.boolean(),
     pauses: optional(z.boolean()),
   }),
   /** A dry run of `add`, with the same validation. */
-  z.object({ does: z.literal('plan'), name, settings: givenScheduleSchema }),
+  z.object({ does: z.literal('plan'), name, settings: scheduleInputSchema }),
   /** `version` defaults to the previous version. */
   z.object({ does: z.literal('rollback'), name, version: optional(count) }),
   z.object({ does: z.literal('run'), name, env: runRequestSchema.shape.env }),

@@ -8,7 +8,7 @@
  */
 import { Cron, CronPattern } from 'croner'
 import { LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
-import { mapKind, nearest, Refused, valueFrom, wordKind } from '../../base/values/index.ts'
+import { findClosestWord, mapKind, parseValueOrThrow, Refused, wordKind } from '../../base/values/index.ts'
 import { dialectWarning } from './dialects.ts'
 
 const SECOND_MS = 1000
@@ -41,7 +41,7 @@ export const ZONE = wordKind('a time zone such as Europe/Berlin or UTC', (text) 
   } catch {
     const zones = Intl.supportedValuesOf('timeZone')
     const city = `/${text.toLowerCase().replaceAll(' ', '_')}`
-    const meant = zones.find((zone) => zone.toLowerCase().endsWith(city)) ?? nearest(text, zones)
+    const meant = zones.find((zone) => zone.toLowerCase().endsWith(city)) ?? findClosestWord(text, zones)
     return new Refused(meant && `did you mean ${meant}?`)
   }
 })
@@ -57,7 +57,7 @@ const MEANT_ZONES: Readonly<Record<string, string>> = {
 }
 
 /** Validates a zone in new input, refusing ambiguous abbreviations. Stored schedules are parsed with `ZONE`. */
-export const NEW_ZONE = mapKind(ZONE, (zone) => {
+export const STRICT_ZONE = mapKind(ZONE, (zone) => {
   if (!/^[a-z]{3}$/i.test(zone) || CLEAR_ABBREVIATIONS.test(zone)) return zone
   const meant = MEANT_ZONES[zone.toUpperCase()]
   return new Refused(
@@ -69,7 +69,7 @@ export const NEW_ZONE = mapKind(ZONE, (zone) => {
  * In a crontab, day and weekday must both match if either begins with `*`. In `croner` one match is enough, unless the weekday begins
  * with `+`, so this adds the `+`. Released versions understand it too, so it is stored with the pattern.
  */
-export function asInCrontab(cron: string): string {
+export function applyCrontabDayRule(cron: string): string {
   const fields = cron.split(' ')
   const [day = '*', , weekday = '*'] = fields.slice(-3)
   const isFree = (field: string): boolean => field === '*' || field === '?'
@@ -87,11 +87,11 @@ function unclearWeekday(term: string): string | undefined {
 }
 
 /** Validates a pattern in new input. Stored schedules are parsed with `CRON`. */
-export const NEW_CRON = mapKind(CRON, (cron) => {
+export const STRICT_CRON = mapKind(CRON, (cron) => {
   const weekdays = cron.slice(cron.lastIndexOf(' ') + 1).toLowerCase()
   const [remedy] = weekdays.split(',').flatMap((term) => unclearWeekday(term) ?? [])
   return remedy === undefined
-    ? CRON.read(asInCrontab(cron))
+    ? CRON.read(applyCrontabDayRule(cron))
     : new Refused(`programs read the weekdays ${weekdays} differently; ${remedy}`)
 })
 
@@ -119,10 +119,10 @@ export class Timetable {
 
   /** @throws CodedError `input.invalid` */
   constructor(cron: string, zone: string) {
-    const pattern = valueFrom(CRON, '--cron', cron)
+    const pattern = parseValueOrThrow(CRON, '--cron', cron)
     this.readings = readingsOf(pattern)
     this.isHourly = new CronPattern(pattern, undefined, SYNTAX).hour.every(Boolean)
-    this.format = offsetFormat(valueFrom(ZONE, '--zone', zone))
+    this.format = offsetFormat(parseValueOrThrow(ZONE, '--zone', zone))
   }
 
   /** The first due time later than `after`; infinite when there is none. */

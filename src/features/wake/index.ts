@@ -2,7 +2,7 @@
 
 import { defineFeature } from '../feature.ts'
 import { addSleepWhenIdle, addWakeable } from './cli/settings.ts'
-import { addWake, wakeFirst } from './cli/wake.ts'
+import { addWake, wakeBeforeCommand } from './cli/wake.ts'
 import { WAKE_CALLS, WAKE_SETTINGS } from './spec.ts'
 
 export const wakeFeature = defineFeature({
@@ -11,5 +11,5 @@ export const wakeFeature = defineFeature({
   settings: WAKE_SETTINGS,
   load: () => import('./node/index.ts'),
   commands: [addWake, addWakeable, addSleepWhenIdle],
-  wake: wakeFirst,
+  wake: wakeBeforeCommand,
 })

@@ -4,16 +4,16 @@ import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import { durationKind, setting, switchKind, wordKind } from '../../base/values/index.ts'
 import {
-  aboutThis,
   call,
   count,
+  interruptionWithStatusHint,
   list,
   nodeIdField,
   optional,
   streamCall,
   text,
 } from '../../node/control/index.ts'
-import { GIVES, RUNS } from '../../node/roles/index.ts'
+import { EXECUTING_ROLES, SUBMITTING_ROLES } from '../../node/roles/index.ts'
 
 const IDLE_MS_MAX = 7 * 86_400_000
 const span = durationKind({ minMs: LIMITS.idleSleepMsMin, maxMs: IDLE_MS_MAX })
@@ -83,17 +83,17 @@ export const WAKE_CALLS = {
   /** Sends the magic packet to a machine, directly or through a peer, and waits until the machine answers. */
   wake: streamCall({
     route: 'POST /v1/wake',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: z.object({ node: text }),
     output: wakeNoticeSchema,
     lastEvent: 'awake',
-    about: aboutThis('the wait for the machine'),
+    about: interruptionWithStatusHint('the wait for the machine'),
     audit: ({ node }) => ({ action: 'node.wake', subject: node }),
   }),
   /** Changes the given settings in `populi.toml`, and returns those that are in force. */
   wakeSettings: call({
     route: 'POST /v1/wake/settings',
-    roles: RUNS,
+    roles: EXECUTING_ROLES,
     input: changeSchema,
     output: wakeSettingsSchema,
     audit: ({ wakeable, sleepWhenIdleMs }) =>

@@ -1,7 +1,7 @@
 /** The network interfaces of this machine, with the addresses at which other machines could reach it. */
 
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os'
-import { defaultInterfaces, type InterfaceKind, kindOfInterface } from '../../os/index.ts'
+import { type InterfaceKind, kindOfInterface, readDefaultRouteInterfaces } from '../../os/index.ts'
 
 export type InterfaceTable = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>
 
@@ -18,7 +18,7 @@ const LINK_LOCAL = /^(fe[89ab]|169\.254\.)/i
 
 /** Omits interfaces that are down or have no address. */
 export function ownInterfaces(table: InterfaceTable = networkInterfaces()): readonly OwnInterface[] {
-  const defaults = defaultInterfaces()
+  const defaults = readDefaultRouteInterfaces()
   return Object.entries(table).flatMap(([name, infos = []]) => {
     const addresses = infos.map(({ address }) => address).filter((address) => !LINK_LOCAL.test(address))
     if (addresses.length === 0) return []

@@ -26,7 +26,7 @@ export function routesTo(host: string, proxy: Route): readonly Route[] {
  * Connects through a SOCKS5 proxy, which also resolves host names. `signal` has no effect once the connection is made.
  * @throws CodedError `net.proxy_failed`, with the detail `isUnusable` when the proxy failed rather than the destination.
  */
-export async function connectThrough(
+export async function connectThroughProxy(
   proxy: string,
   destination: { readonly host: string; readonly port: number },
   signal: AbortSignal,

@@ -3,7 +3,7 @@
  */
 
 import { type NodeId, toCodedError } from '../../base/index.ts'
-import type { Change } from '../control/control.ts'
+import type { AuditedChange } from '../control/control.ts'
 import { orderAction } from '../control/core-calls.ts'
 import type { NodeEvent } from '../control/views/event-view.ts'
 import type { EventLog } from '../events/event-log.ts'
@@ -27,7 +27,7 @@ export class Audit {
   }
 
   /** @param failure the code of the error, if the change was refused or has failed. */
-  record({ who, action, subject, isFrequent = false }: Change, failure?: string): void {
+  record({ who, action, subject, isFrequent = false }: AuditedChange, failure?: string): void {
     const outcome = failure === undefined ? 'done' : 'failed'
     const counts = this.counted.get(action) ?? { done: 0, failed: 0 }
     counts[outcome] += 1
@@ -37,7 +37,7 @@ export class Audit {
   }
 
   /** Makes a change, and records its outcome when it is known. Returns and throws what `make` does. */
-  attempt<Result>(change: Change, make: () => Result): Result {
+  attempt<Result>(change: AuditedChange, make: () => Result): Result {
     const failed = (thrown: unknown): void => this.record(change, toCodedError(thrown).code)
     try {
       const result = make()

@@ -5,7 +5,7 @@
  * A lease's TTL counts from when the *first* attempt was sent, because a retry may get the cached answer to that first attempt.
  */
 
-import { type Answer, type ClientCommand, type ClientRequest, unwrap } from '../../authority/index.ts'
+import { type Answer, type ClientCommand, type ClientRequest, unwrapAnswer } from '../../authority/index.ts'
 import {
   type BootMs,
   type Clock,
@@ -22,13 +22,13 @@ import {
 } from '../../base/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
-import { type AnswerHere, AuthorityForwarding } from './authority-forwarding.ts'
+import { AuthorityForwarding, type LocalRequestHandler } from './authority-forwarding.ts'
 import {
+  AUTHORITY_VIEW_RPC,
   type AuthorityReply,
   type AuthorityViewBody,
   READ_INDEX,
   REJOIN,
-  VIEW,
 } from './authority-protocol.ts'
 
 /** A commit takes two round trips and two disk writes. A leader that needs longer than this is asked again. */
@@ -61,7 +61,7 @@ interface AuthorityClientInit {
   /** See `AuthorityDriver.leaderUpdate`. */
   readonly leaderUpdate: (notLeader: PeerId | undefined, timeoutMs: number) => Promise<void>
   /** Answers requests locally while this node is the leader. `undefined` if it never leads. */
-  readonly answerHere?: AnswerHere
+  readonly answerHere?: LocalRequestHandler
   /** Whether the peer follows the Raft log, and so can name the leader. Defaults to true for all peers. */
   readonly mayKnowLeader?: (peer: PeerId) => boolean
   /** Throws when `leader` runs a version that cannot decode `command`. */
@@ -114,7 +114,7 @@ export class AuthorityClient {
         command,
       }))
       if (!answer.ok && answer.code === 'authority.session_expired') this.forget(session)
-      return { answer: unwrap(answer), sentAt }
+      return { answer: unwrapAnswer(answer), sentAt }
     } finally {
       session.inFlight.delete(sequence)
     }
@@ -122,7 +122,7 @@ export class AuthorityClient {
 
   /** The leader's list of leases and voters. @throws CodedError `authority.no_leader` */
   async view(deadlineMs: number): Promise<AuthorityViewBody> {
-    return (await this.askLeader(VIEW, 'view', deadlineMs)).view
+    return (await this.askLeader(AUTHORITY_VIEW_RPC, 'view', deadlineMs)).view
   }
 
   /** A replica that has applied this index can answer linearizable reads. @throws CodedError `authority.no_leader` */
@@ -140,7 +140,7 @@ export class AuthorityClient {
   }
 
   private async askLeader<Type extends AuthorityReply['type']>(
-    request: typeof VIEW,
+    request: typeof AUTHORITY_VIEW_RPC,
     type: Type,
     deadlineMs: number,
   ): Promise<Extract<AuthorityReply, { type: Type }>> {
@@ -164,7 +164,7 @@ export class AuthorityClient {
   private openSession(until: number): Session {
     if (this.session !== undefined) return this.session
     const id = this.ask(until, () => ({ command: { type: 'session.open' } })).then(
-      (answer) => unwrap(answer).id,
+      (answer) => unwrapAnswer(answer).id,
     )
     const session: Session = { id, nextSequence: 1, inFlight: new Set() }
     this.session = session

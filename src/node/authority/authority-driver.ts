@@ -99,7 +99,7 @@ export class AuthorityDriver {
   /** Resolves when a leader other than `notLeader` is known, or after `timeoutMs`, so that callers need not poll during an election. */
   leaderUpdate(notLeader: PeerId | undefined, timeoutMs: number): Promise<void> {
     if (this.leaderWaits.size >= LIMITS.leaderWaitsMax) return Promise.resolve()
-    const waitMs = this.isUpdate(notLeader) ? Math.min(timeoutMs, KNOWN_LEADER_MS) : timeoutMs
+    const waitMs = this.isNew(notLeader) ? Math.min(timeoutMs, KNOWN_LEADER_MS) : timeoutMs
     return new Promise((resolve) => {
       const end = (): void => {
         cancel()
@@ -242,10 +242,10 @@ export class AuthorityDriver {
       this.init.logger.info({ term }, 'this node is not the leader of the lease authority any more')
     }
     if (role !== 'leader') this.dropPending()
-    for (const { notLeader, end } of this.leaderWaits) if (this.isUpdate(notLeader)) end()
+    for (const { notLeader, end } of this.leaderWaits) if (this.isNew(notLeader)) end()
   }
 
-  private isUpdate(notLeader: PeerId | undefined): boolean {
+  private isNew(notLeader: PeerId | undefined): boolean {
     const { leader } = this
     return leader !== undefined && leader !== notLeader
   }

@@ -29,7 +29,7 @@ const COMPANY_MS_MAX = 8
 const NOTHING = new Uint8Array()
 
 /** Answers this node's own request locally, without an RPC. Never rejects. */
-export type AnswerHere = (request: ClientRequest) => Promise<AuthorityReply>
+export type LocalRequestHandler = (request: ClientRequest) => Promise<AuthorityReply>
 
 interface Waiting {
   readonly request: ClientRequest
@@ -44,7 +44,7 @@ export class AuthorityForwarding {
   private readonly rpc: Rpc
   private readonly scheduler: Scheduler
   private readonly self: PeerId
-  private readonly answerHere: AnswerHere | undefined
+  private readonly answerHere: LocalRequestHandler | undefined
   private readonly waiting = new Map<PeerId, Waiting[]>()
   /** The number of requests in flight, to any leader. */
   private unanswered = 0
@@ -52,7 +52,7 @@ export class AuthorityForwarding {
   private cancelPause: StopTimer | undefined
 
   /** @param answerHere `undefined` if this node never leads. */
-  constructor(rpc: Rpc, scheduler: Scheduler, self: PeerId, answerHere?: AnswerHere) {
+  constructor(rpc: Rpc, scheduler: Scheduler, self: PeerId, answerHere?: LocalRequestHandler) {
     this.rpc = rpc
     this.scheduler = scheduler
     this.self = self

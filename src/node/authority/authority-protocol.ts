@@ -8,7 +8,7 @@ import {
   type ScopeKey,
   type UnixMs,
 } from '../../base/index.ts'
-import { EMPTY, peerErrorSchema, peerRequest } from '../peers/request.ts'
+import { EMPTY_BODY, peerErrorSchema, peerRequest } from '../peers/request.ts'
 import { ADMIN, ALL } from '../roles/role-table.ts'
 
 /** The rpc methods of the authority, and their bodies. */
@@ -63,8 +63,12 @@ export const PROPOSE = peerRequest('authority.request', {
   input: z.array(bytesSchema).min(1).max(LIMITS.forwardBatchMax),
   output: z.array(reply).max(LIMITS.forwardBatchMax),
 })
-export const VIEW = peerRequest('authority.view', { roles: ALL, input: EMPTY, output: reply })
+export const AUTHORITY_VIEW_RPC = peerRequest('authority.view', {
+  roles: ALL,
+  input: EMPTY_BODY,
+  output: reply,
+})
 /** Answered with an index. A node that has applied it can answer linearizable reads from its own state. */
-export const READ_INDEX = peerRequest('authority.read', { roles: ADMIN, input: EMPTY, output: reply })
+export const READ_INDEX = peerRequest('authority.read', { roles: ADMIN, input: EMPTY_BODY, output: reply })
 /** Sent by a node that has lost its log. The reply confirms that the node was removed from the Raft configuration. */
-export const REJOIN = peerRequest('authority.rejoin', { roles: ALL, input: EMPTY, output: reply })
+export const REJOIN = peerRequest('authority.rejoin', { roles: ALL, input: EMPTY_BODY, output: reply })

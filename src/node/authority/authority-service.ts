@@ -1,23 +1,23 @@
 import {
   type ClientCommand,
   type ClientRequest,
-  checkedClientRequest,
   decodeClientRequest,
   type Lease,
+  validateLocalRequest,
 } from '../../authority/index.ts'
 import { CodedError, LIMITS, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import type { Guard } from '../roles/rights.ts'
+import type { RoleGuard } from '../roles/rights.ts'
 import { ROLE_TABLE } from '../roles/role-table.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
 import {
+  AUTHORITY_VIEW_RPC,
   type AuthorityReply,
   type AuthorityViewBody,
   PROPOSE,
   READ_INDEX,
   REJOIN,
-  VIEW,
 } from './authority-protocol.ts'
 import type { AutopilotDriver } from './autopilot-driver.ts'
 
@@ -31,7 +31,7 @@ interface AuthorityServiceInit {
   readonly readBarrier: () => Promise<void>
   /** Sends `peer` the commit index immediately instead of at the next tick. */
   readonly tellCommit: (peer: PeerId) => void
-  readonly rights: Guard
+  readonly rights: RoleGuard
   /** Admins may list all leases. Other peers see only the leases that they requested or hold. */
   readonly isAdmin: (peer: PeerId) => boolean
   /** Called when the configuration no longer contains `peer`, which has lost its log and begins again. */
@@ -100,7 +100,7 @@ export function serveAuthority(
     return found()
   }
 
-  rpc.handle(VIEW, (_, from) => read(() => ({ type: 'view', view: viewOf(init, from) })))
+  rpc.handle(AUTHORITY_VIEW_RPC, (_, from) => read(() => ({ type: 'view', view: viewOf(init, from) })))
 
   rpc.handle(READ_INDEX, (_, from) =>
     read(() => {
@@ -118,7 +118,7 @@ export function serveAuthority(
     return { type: 'forgotten', index, term }
   })
 
-  return (from, request) => answer(from, () => checkedClientRequest(request))
+  return (from, request) => answer(from, () => validateLocalRequest(request))
 }
 
 function viewOf({ driver, autopilot, core, isAdmin }: AuthorityServiceInit, from: PeerId): AuthorityViewBody {

@@ -21,10 +21,10 @@ import {
   type Term,
 } from '../../base/index.ts'
 import type { Configuration, RaftCore } from '../../raft/index.ts'
-import { LeaderPlace, type LeaderPlaceInit } from './leader-place.ts'
-import type { VoterWish } from './voter-wish.ts'
+import { LeaderPlacement, type LeaderPlacementInit } from './leader-place.ts'
+import type { VoterPreference } from './voter-wish.ts'
 
-interface AutopilotDriverInit extends Pick<LeaderPlaceInit, 'rpc' | 'member'> {
+interface AutopilotDriverInit extends Pick<LeaderPlacementInit, 'rpc' | 'member'> {
   readonly core: RaftCore
   readonly machine: AuthorityStateMachine
   readonly clock: Clock
@@ -32,7 +32,7 @@ interface AutopilotDriverInit extends Pick<LeaderPlaceInit, 'rpc' | 'member'> {
   readonly options: AutopilotOptions
   /** Whether this node has a connection to the peer, or gets one when it needs it. */
   readonly isConnected: (peer: PeerId) => boolean
-  readonly wishOf: (peer: PeerId) => VoterWish
+  readonly wishOf: (peer: PeerId) => VoterPreference
   readonly kindOf: (peer: PeerId) => MachineKind
   /** Whether the peer should avoid leading: an admin order blocks new work on it, or its clock is too far off for schedules or leases. */
   readonly isBarred: (peer: PeerId) => boolean
@@ -57,7 +57,7 @@ const STEP_DOWN_EVERY_MS = 5000
 export class AutopilotDriver {
   private readonly init: AutopilotDriverInit
   private readonly health = new PeerHealth()
-  private readonly place: LeaderPlace
+  private readonly place: LeaderPlacement
   private readonly waiting: (() => void)[] = []
   /** Peers that are being removed. Nothing else is changed meanwhile. */
   private readonly leaving = new Set<PeerId>()
@@ -66,7 +66,7 @@ export class AutopilotDriver {
 
   constructor(init: AutopilotDriverInit) {
     this.init = init
-    this.place = new LeaderPlace({ ...init, voters: () => init.core.status.configuration.voters })
+    this.place = new LeaderPlacement({ ...init, voters: () => init.core.status.configuration.voters })
   }
 
   /** Advice about the voters for the owner. Only the leader has any. */

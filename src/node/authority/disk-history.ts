@@ -18,8 +18,8 @@ import type { AuthorityClient } from './authority-client.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
 import { type DiskOfMember, type DiskWarning, diskWarnings, rejoinReasonOf } from './disk-warnings.ts'
 import type { FeatureGate } from './feature-gate.ts'
-import { type Double, Introductions } from './introductions.ts'
-import { DOUBLE_SHOWN_MS, type DoubledPeer, PeerGenerations } from './peer-generations.ts'
+import { type DuplicateProcess, Introductions } from './introductions.ts'
+import { DUPLICATE_WARNING_MS, type DuplicatedPeer, PeerGenerations } from './peer-generations.ts'
 import type { RaftDriver } from './raft-driver.ts'
 import { Rejoining } from './rejoining.ts'
 
@@ -62,7 +62,7 @@ export class DiskHistory {
   /** This node runs on a copy of another node's folder, and has to stop. */
   private isCopy = false
   /** Another process that ran on a copy of this node's data folder and had to stop. */
-  private copy: Double | undefined
+  private copy: DuplicateProcess | undefined
   private copyToldUntil = 0
 
   constructor(init: DiskHistoryInit, parts: DiskHistoryParts) {
@@ -174,9 +174,9 @@ export class DiskHistory {
   }
 
   /** Peers that run as two processes: those that this node detected, and those of `members` whose record reports a copy. */
-  private doubledPeers(members: readonly MemberView[]): readonly DoubledPeer[] {
+  private doubledPeers(members: readonly MemberView[]): readonly DuplicatedPeer[] {
     const met = this.lives.doubled()
-    const told = members.flatMap(({ peer, self, status, record }): DoubledPeer[] =>
+    const told = members.flatMap(({ peer, self, status, record }): DuplicatedPeer[] =>
       record?.copy_at && status === 'alive' && !self && !met.some((one) => one.peer === peer)
         ? [{ peer, addresses: [record.addresses ?? [], record.copy_at] }]
         : [],
@@ -195,7 +195,7 @@ export class DiskHistory {
       }))
   }
 
-  private doubled(double: Double): void {
+  private doubled(double: DuplicateProcess): void {
     const { identity, dataDir = 'its folder', fatal } = this.init
     const { nodeId: node, peerId } = identity
     if (this.isCopy) return
@@ -207,7 +207,7 @@ export class DiskHistory {
     const own = this.init.ownRecord(0).addresses ?? []
     if (this.copy === undefined) {
       this.parts.events.doubled(peerId, [own, double.addresses])
-      this.copyToldUntil = this.init.clock.now() + DOUBLE_SHOWN_MS
+      this.copyToldUntil = this.init.clock.now() + DUPLICATE_WARNING_MS
     }
     this.copy = double
   }

@@ -2,8 +2,8 @@
 import type { NodeId, PeerId } from '../../base/index.ts'
 import type { MemberView } from '../../membership/index.ts'
 import type { RejoinReason } from '../../store/index.ts'
-import type { Double } from './introductions.ts'
-import type { DoubledPeer } from './peer-generations.ts'
+import type { DuplicateProcess } from './introductions.ts'
+import type { DuplicatedPeer } from './peer-generations.ts'
 
 export interface DiskOfMember {
   readonly peer: PeerId
@@ -23,8 +23,8 @@ interface Disks {
   readonly nameOf: (peer: PeerId) => NodeId | undefined
   readonly isOldAndAlone: boolean
   /** A copy of this node, which had to stop. */
-  readonly copy: Double | undefined
-  readonly doubled: readonly DoubledPeer[]
+  readonly copy: DuplicateProcess | undefined
+  readonly doubled: readonly DuplicatedPeer[]
   readonly members: readonly DiskOfMember[]
 }
 

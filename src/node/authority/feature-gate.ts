@@ -10,9 +10,9 @@
 import {
   type AuthorityStateMachine,
   type ClientCommand,
+  featureNeededByEntry,
   LOG_FEATURES,
   type LogFeatures,
-  neededByEntry,
 } from '../../authority/index.ts'
 import { CodedError, optionFeature, type PeerId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
@@ -121,7 +121,7 @@ export class FeatureGate {
   canRead(peer: PeerId, entries: readonly Entry[]): boolean {
     if (this.unknownTo(peer).length === 0) return true
     return entries.every(({ kind, data }) => {
-      const needed = kind === 'command' ? neededByEntry(data, this.features) : undefined
+      const needed = kind === 'command' ? featureNeededByEntry(data, this.features) : undefined
       return needed === undefined || this.knows(peer, needed)
     })
   }

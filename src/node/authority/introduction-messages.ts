@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import { decode, encode, LIMITS, logIndex, term } from '../../base/index.ts'
-import { EMPTY, peerRequest } from '../peers/request.ts'
+import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
 import { ALL } from '../roles/role-table.ts'
 
 /**
@@ -50,7 +50,7 @@ const recollectionSchema = z.object({
   /** Another process with the same identity is running, too. */
   double: z.object({ addresses, isFirst: z.boolean() }).optional(),
 })
-export type Recollection = Readonly<z.output<typeof recollectionSchema>>
+export type IntroductionReply = Readonly<z.output<typeof recollectionSchema>>
 
 /** Asks a peer what it remembers of this node. A peer that does not support the request is treated as remembering nothing. */
 export const INTRODUCE = peerRequest('raft.introduce', {
@@ -59,12 +59,13 @@ export const INTRODUCE = peerRequest('raft.introduce', {
   output: recollectionSchema,
 })
 /** Asks for the name of the process at the other end of the connection. */
-export const PROCESS_NAME = peerRequest('raft.name', { roles: ALL, input: EMPTY, output: processName })
+export const PROCESS_NAME = peerRequest('raft.name', { roles: ALL, input: EMPTY_BODY, output: processName })
 
 /** The on-disk format: for each peer, its processes (newest last) with the highest Raft state that each reported. */
 const keptSchema = z.array(
   z.object({ peer: z.string(), lives: z.array(z.object({ process: z.string(), pledge: pledgeSchema })) }),
 )
 type Kept = z.output<typeof keptSchema>
-export const encodeKept = (value: Kept): Uint8Array => encode(value)
-export const decodeKept = (bytes: Uint8Array): Kept => decode(keptSchema, bytes, 'recollections of peers')
+export const encodePeerGenerations = (value: Kept): Uint8Array => encode(value)
+export const decodePeerGenerations = (bytes: Uint8Array): Kept =>
+  decode(keptSchema, bytes, 'recollections of peers')

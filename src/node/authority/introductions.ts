@@ -11,14 +11,20 @@
  */
 
 import { type Clock, CodedError, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
-import { DiskOutline, isSoleVoter, type Pledge, type RaftCore, type SavedLog } from '../../raft/index.ts'
+import {
+  isSoleVoter,
+  PersistedLogSummary,
+  type Pledge,
+  type RaftCore,
+  type SavedLog,
+} from '../../raft/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
 import {
   INTRODUCE,
+  type IntroductionReply,
   PROCESS_NAME,
   type ProcessName,
-  type Recollection,
   type VersionFacts,
 } from './introduction-messages.ts'
 
@@ -35,7 +41,7 @@ const TRIES = 8
 
 const VERSION_0_1: VersionFacts = { knows: [], uses: [] }
 
-export type Double = NonNullable<Recollection['double']>
+export type DuplicateProcess = NonNullable<IntroductionReply['double']>
 
 interface IntroductionsInit {
   readonly rpc: Rpc
@@ -51,7 +57,7 @@ interface IntroductionsInit {
   readonly addresses: () => readonly string[]
   /** Called when `peer` remembers Raft state that this node's disk lacks. @param othersVote there are other voters, although the disk lists none. */
   readonly onForgotten: (peer: PeerId, pledge: Pledge, othersVote: boolean) => void
-  readonly onDouble: (peer: PeerId, double: Double) => void
+  readonly onDouble: (peer: PeerId, double: DuplicateProcess) => void
   /** Called with what `peer` reports about its version, and with `undefined` when the connection has closed. */
   readonly onVersion: (peer: PeerId, facts: VersionFacts | undefined) => void
 }
@@ -66,7 +72,7 @@ export class Introductions {
   private readonly init: IntroductionsInit
   private readonly startedAt: number
   private readonly meetings = new Map<PeerId, Meeting>()
-  private disk: DiskOutline
+  private disk: PersistedLogSummary
   /** True from the first moment at which all connected peers have answered. */
   private hasMetAll = false
   private readonly metAll = Promise.withResolvers<void>()
@@ -78,7 +84,7 @@ export class Introductions {
     const { clock, life, savedLog, rpc, transport } = init
     this.startedAt = clock.now()
     this.process = `${life}-${clock.wall()}-${this.startedAt}`
-    this.disk = new DiskOutline(savedLog)
+    this.disk = new PersistedLogSummary(savedLog)
     rpc.handle(PROCESS_NAME, () => this.process)
     transport.onPeer(({ type, peer }) => {
       if (type === 'connected') this.meet(peer)
@@ -106,7 +112,7 @@ export class Introductions {
 
   /** Called after this node has rejoined. Peers' replies are compared with `savedLog` from then on. */
   beganAnew(savedLog: SavedLog): void {
-    this.disk = new DiskOutline(savedLog)
+    this.disk = new PersistedLogSummary(savedLog)
   }
 
   private leave(peer: PeerId): void {
@@ -142,7 +148,7 @@ export class Introductions {
     }
   }
 
-  private compare(peer: PeerId, { pledge, othersVoteAt }: Recollection): void {
+  private compare(peer: PeerId, { pledge, othersVoteAt }: IntroductionReply): void {
     const { self, configuration, configurationIndex } = this.init.core.status
     // A sole voter must itself store the entry that adds another voter, so a newer configuration at a peer proves data loss.
     const hasForgottenVoters = isSoleVoter(configuration, self) && othersVoteAt > configurationIndex
@@ -151,7 +157,7 @@ export class Introductions {
   }
 
   /** Returns `undefined` if the request fails or times out. */
-  private async answerOf(peer: PeerId): Promise<Recollection | undefined> {
+  private async answerOf(peer: PeerId): Promise<IntroductionReply | undefined> {
     const { rpc, clock, addresses, logger } = this.init
     const upMs = clock.now() - this.startedAt
     const introduction = { process: this.process, upMs, addresses: addresses() }

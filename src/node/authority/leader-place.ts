@@ -4,10 +4,10 @@
  */
 
 import { z } from 'zod'
-import { isFarOff, majorityDistanceMs, nearerVoter } from '../../authority/index.ts'
+import { findNearerVoter, isFarFromMajority, majorityDistanceMs } from '../../authority/index.ts'
 import { type BootMs, type Clock, LIMITS, type PeerId } from '../../base/index.ts'
 import type { MemberView } from '../../membership/index.ts'
-import { EMPTY, peerRequest } from '../peers/request.ts'
+import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { ADMIN } from '../roles/role-table.ts'
 
@@ -18,13 +18,13 @@ const POLLS = 3
 
 const ROUND_TRIPS = peerRequest('authority.round_trips', {
   roles: ADMIN,
-  input: EMPTY,
+  input: EMPTY_BODY,
   output: z.object({ roundTripsMs: z.array(z.number().nonnegative()).max(LIMITS.raftVotersMax) }),
 })
 
 type Member = Pick<MemberView, 'self' | 'status' | 'isFar' | 'rttLeastMs'>
 
-export interface LeaderPlaceInit {
+export interface LeaderPlacementInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly clock: Clock
   /** The voters of the configuration that is in effect here, including this node if it votes. */
@@ -32,13 +32,13 @@ export interface LeaderPlaceInit {
   readonly member: (peer: PeerId) => Member | undefined
 }
 
-export class LeaderPlace {
-  private readonly init: LeaderPlaceInit
+export class LeaderPlacement {
+  private readonly init: LeaderPlacementInit
   private askedAt = Number.NEGATIVE_INFINITY as BootMs
   private found = 0
   private nearer: PeerId | undefined
 
-  constructor(init: LeaderPlaceInit) {
+  constructor(init: LeaderPlacementInit) {
     this.init = init
     init.rpc.handle(ROUND_TRIPS, () => ({ roundTripsMs: this.roundTripsMs() }))
   }
@@ -60,9 +60,9 @@ export class LeaderPlace {
   private async ask(mayLead: (peer: PeerId) => boolean): Promise<void> {
     const voters = this.init.voters()
     const distanceMs = majorityDistanceMs(this.roundTripsMs(), voters.length)
-    const others = isFarOff(distanceMs) ? voters.filter(mayLead) : []
+    const others = isFarFromMajority(distanceMs) ? voters.filter(mayLead) : []
     const answers = await Promise.all(others.map((peer) => this.askOne(peer)))
-    const nearer = nearerVoter(distanceMs, new Map(answers.flat()), voters.length)
+    const nearer = findNearerVoter(distanceMs, new Map(answers.flat()), voters.length)
     this.found = nearer === undefined ? 0 : this.found + 1
     if (this.found < POLLS) return
     this.found = 0

@@ -24,7 +24,7 @@ interface Mesh {
   readonly submitter: { isNew(key: ScopeKey): boolean }
 }
 
-export class OpenKeys {
+export class TakeoverKeyGuard {
   private readonly mesh: Mesh
   /** Keys that were granted during the present wait. All of their leases are in this log. */
   private readonly known = new Set<ScopeKey>()

@@ -25,13 +25,13 @@ import type { MetaStore } from '../../store/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import {
-  decodeKept,
-  encodeKept,
+  decodePeerGenerations,
+  encodePeerGenerations,
   INTRODUCE,
   type Introduction,
+  type IntroductionReply,
   PROCESS_NAME,
   type ProcessName,
-  type Recollection,
   type VersionFacts,
 } from './introduction-messages.ts'
 
@@ -44,7 +44,7 @@ const SUCCESSION_MS = 3000
 /** Two processes that started within this time of each other count as simultaneous, and their names break the tie. */
 const TOGETHER_MS = 1000
 /** How long a duplicated node is still reported after it was last detected. */
-export const DOUBLE_SHOWN_MS = 600_000
+export const DUPLICATE_WARNING_MS = 600_000
 
 interface PeerGeneration {
   readonly process: ProcessName
@@ -57,7 +57,7 @@ interface PeerGeneration {
 }
 
 /** A node whose identity is used by two running processes. */
-export interface DoubledPeer {
+export interface DuplicatedPeer {
   readonly peer: PeerId
   /** The addresses of the process that continues, and of the one that has to stop. */
   readonly addresses: readonly [readonly string[], readonly string[]]
@@ -79,7 +79,7 @@ interface PeerGenerationsInit {
   readonly meta: MetaStore
   /** The facts that this node reports about its own version. */
   readonly version: () => VersionFacts
-  readonly onDoubled: (doubled: DoubledPeer) => void
+  readonly onDoubled: (doubled: DuplicatedPeer) => void
   /** Called when the store failed. */
   readonly fatal: (error: CodedError) => void
 }
@@ -96,7 +96,7 @@ export class PeerGenerations {
     this.init = init
     const { rpc, transport, clock, meta } = init
     const kept = meta.get(META_KEY)
-    for (const { peer, lives } of kept === undefined ? [] : decodeKept(kept))
+    for (const { peer, lives } of kept === undefined ? [] : decodePeerGenerations(kept))
       this.lives.set(
         peerId(peer),
         lives.map((life) => ({ ...life, startedAt: undefined, seenAt: undefined, addresses: [] })),
@@ -110,8 +110,8 @@ export class PeerGenerations {
   }
 
   /** Peers that were recently found to run as two processes. */
-  doubled(): readonly DoubledPeer[] {
-    const since = this.init.clock.now() - DOUBLE_SHOWN_MS
+  doubled(): readonly DuplicatedPeer[] {
+    const since = this.init.clock.now() - DUPLICATE_WARNING_MS
     return [...this.proofs]
       .filter(([, { at }]) => at >= since)
       .map(([peer, { first, second }]) => ({ peer, addresses: [first.addresses, second.addresses] }))
@@ -157,7 +157,7 @@ export class PeerGenerations {
         .filter(({ pledge }) => pledge.term > 0)
         .map(({ process, pledge }) => ({ process, pledge })),
     }))
-    await meta.put(META_KEY, encodeKept(kept.filter(({ lives }) => lives.length > 0)))
+    await meta.put(META_KEY, encodePeerGenerations(kept.filter(({ lives }) => lives.length > 0)))
   }
 
   private newestWas(peer: PeerId, seenAt: number | undefined): void {
@@ -179,7 +179,7 @@ export class PeerGenerations {
     return [...known.slice(0, -1), { ...newest, pledge: laterPledge(newest.pledge, heard) }]
   }
 
-  private async meet(peer: PeerId, introduction: Introduction): Promise<Recollection> {
+  private async meet(peer: PeerId, introduction: Introduction): Promise<IntroductionReply> {
     const { clock, core } = this.init
     const { process, upMs, addresses } = introduction
     const known = this.generationsOf(peer)
@@ -235,7 +235,7 @@ export class PeerGenerations {
     onDoubled({ peer, addresses: [first.addresses, second.addresses] })
   }
 
-  private doubleOf(peer: PeerId, process: ProcessName): Pick<Recollection, 'double'> {
+  private doubleOf(peer: PeerId, process: ProcessName): Pick<IntroductionReply, 'double'> {
     const proof = this.proofs.get(peer)
     if (proof === undefined) return {}
     const { first, second } = proof

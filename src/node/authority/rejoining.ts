@@ -3,7 +3,7 @@
  * Raft configuration, and starts again as a learner.
  */
 import { type CodedError, type Logger, type PeerId, type Term, term, toCodedError } from '../../base/index.ts'
-import { baseOf, isSoleVoter, type Pledge, type RaftCore } from '../../raft/index.ts'
+import { buildLogBase, isSoleVoter, type Pledge, type RaftCore } from '../../raft/index.ts'
 import type { NodeStores, RejoinReason } from '../../store/index.ts'
 import type { EventSources } from '../events/event-sources.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
@@ -129,7 +129,7 @@ export class Rejoining {
     const { machine } = authority
     if (machine.appliedIndex > 0) await authority.save()
     const saved = await stores.log.load()
-    const base = baseOf(saved, machine.appliedIndex)
+    const base = buildLogBase(saved, machine.appliedIndex)
     const { term: ownTerm = term(0), vote } = saved.hardState ?? {}
     const newest = term(Math.max(vouched.term, ownTerm, this.heardIn))
     const hardState = {

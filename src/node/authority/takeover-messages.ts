@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import { LIMITS, logIndex, type PeerId, type ScopeKey, term } from '../../base/index.ts'
-import { EMPTY, peerRequest } from '../peers/request.ts'
+import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
 import { ADMIN } from '../roles/role-table.ts'
 
 const peer = z.string().transform((value) => value as PeerId)
@@ -26,7 +26,7 @@ const copyStateSchema = z.object({
   /** The longest time to live of a lease that the node asks for or knows. */
   ttlMs: z.number().nonnegative(),
 })
-export type CopyState = Readonly<z.output<typeof copyStateSchema>>
+export type ReplicaStatus = Readonly<z.output<typeof copyStateSchema>>
 
 const orderSchema = z.object({
   /** How long leases unknown to the new leader may remain valid. */
@@ -34,11 +34,11 @@ const orderSchema = z.object({
   /** Machines that could not be reached, and may still follow the old voters. */
   silent: peers,
 })
-export type Order = Readonly<z.output<typeof orderSchema>>
+export type TakeoverOrder = Readonly<z.output<typeof orderSchema>>
 
 const keySchema = z.string().transform((value) => value as ScopeKey)
 
-export const INSPECT_COPY = peerRequest('takeover.look', {
+export const INSPECT_REPLICA = peerRequest('takeover.look', {
   roles: ADMIN,
   input: questionSchema,
   output: copyStateSchema,
@@ -47,7 +47,7 @@ export const INSPECT_COPY = peerRequest('takeover.look', {
 export const BEGIN_TAKEOVER = peerRequest('takeover.begin', {
   roles: ADMIN,
   input: orderSchema,
-  output: EMPTY,
+  output: EMPTY_BODY,
 })
 /** The leader asks a submitter whether a key is new, which means that no node can hold a lease for it. */
 export const IS_KEY_NEW = peerRequest('takeover.is_new', {

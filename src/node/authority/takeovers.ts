@@ -22,8 +22,13 @@ import type { Rpc } from '../peers/rpc.ts'
 import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
 import type { DiskHistory } from './disk-history.ts'
-import { OpenKeys } from './open-keys.ts'
-import { BEGIN_TAKEOVER, type CopyState, INSPECT_COPY, type Order } from './takeover-messages.ts'
+import { TakeoverKeyGuard } from './open-keys.ts'
+import {
+  BEGIN_TAKEOVER,
+  INSPECT_REPLICA,
+  type ReplicaStatus,
+  type TakeoverOrder,
+} from './takeover-messages.ts'
 
 const ANSWER_MS = 1000
 /** Timeout for becoming the leader. It is long because the node first writes its whole state to disk. */
@@ -38,7 +43,7 @@ const NO_COPY = {
   lastIndex: logIndex(0),
 }
 
-export interface TakeoverPlan extends Order {
+export interface TakeoverPlan extends TakeoverOrder {
   /** The node with the newest copy. `undefined`: no node that follows the log could be asked. */
   readonly by: PeerId | undefined
   /** The voters according to the newest copy. */
@@ -64,7 +69,7 @@ interface Mesh {
 }
 
 export class Takeovers {
-  readonly keys: OpenKeys
+  readonly keys: TakeoverKeyGuard
   private readonly init: TakeoversInit
   private readonly mesh: Mesh
   private readonly events: Pick<EventSources, 'tookOver'>
@@ -79,14 +84,14 @@ export class Takeovers {
     this.mesh = mesh
     this.events = events
     this.kick = kick
-    this.keys = new OpenKeys(mesh)
+    this.keys = new TakeoverKeyGuard(mesh)
     const { transport, clock } = init
     const { rpc } = mesh
     this.startedAt = clock.now()
     transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected') this.partedAt.set(peer, clock.now())
     })
-    rpc.handle(INSPECT_COPY, ({ without }) => this.copyState(without))
+    rpc.handle(INSPECT_REPLICA, ({ without }) => this.copyState(without))
     rpc.handle(BEGIN_TAKEOVER, (order) => this.begin(order))
   }
 
@@ -141,9 +146,9 @@ export class Takeovers {
   }
 
   /** Returns `undefined` if the node does not answer. */
-  private async poll(peer: PeerId, without: readonly PeerId[]): Promise<CopyState | undefined> {
+  private async poll(peer: PeerId, without: readonly PeerId[]): Promise<ReplicaStatus | undefined> {
     try {
-      return await this.mesh.rpc.request(peer, INSPECT_COPY, { without }, ANSWER_MS)
+      return await this.mesh.rpc.request(peer, INSPECT_REPLICA, { without }, ANSWER_MS)
     } catch (thrown) {
       // Version 0.1 does not support this request. Assume that such a node was in contact with the old leader a moment ago.
       const isOld = toCodedError(thrown).code === 'wire.unknown_type'
@@ -151,7 +156,7 @@ export class Takeovers {
     }
   }
 
-  private copyState(without: readonly PeerId[]): CopyState {
+  private copyState(without: readonly PeerId[]): ReplicaStatus {
     const { config } = this.init
     const { core, authority, disks } = this.mesh
     const { configuration, lastIndex, lastTerm, isOutdated, leader } = core.status
@@ -189,14 +194,14 @@ export class Takeovers {
    * How long leases unknown to the new leader may remain valid. Such a lease was renewed no later than its holder's last contact with the
    * old leader. The holder's clock may run slower by the drift ratio, which the expiry of the wait allows for.
    */
-  private waitMs(copies: readonly CopyState[]): number {
+  private waitMs(copies: readonly ReplicaStatus[]): number {
     const ttlMs = Math.max(...copies.map((copy) => copy.ttlMs))
     const agoMs = Math.min(...copies.map((copy) => copy.contactAgoMs))
     return Math.max(0, Math.ceil(ttlMs - agoMs / (1 + this.init.config.driftRatio)))
   }
 
   /** @throws CodedError `authority.no_takeover`, `operation.timeout` */
-  private async begin(order: Order): Promise<void> {
+  private async begin(order: TakeoverOrder): Promise<void> {
     const { core, authority } = this.mesh
     const { isUsable, isStopped: isNeeded } = this.copyState([])
     // Another takeover finished first, or this node has not accepted the expulsions.
@@ -209,7 +214,7 @@ export class Takeovers {
     this.events.tookOver(core.status.self, { ...order, voters })
   }
 
-  private startLog({ waitMs }: Order): LogIndex {
+  private startLog({ waitMs }: TakeoverOrder): LogIndex {
     const { core, authority } = this.mesh
     const now = this.init.clock.wall()
     const { self, configuration } = core.status

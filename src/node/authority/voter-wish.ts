@@ -2,18 +2,18 @@ import type { MachineKind, VoterPolicy } from '../../authority/index.ts'
 import { type AdminState, blockerOf, knowsFeature, type NodeRecord } from '../../membership/index.ts'
 
 /** A node's voting preference, as stated in its record. */
-export interface VoterWish {
+export interface VoterPreference {
   readonly policy: VoterPolicy
   readonly isWitness: boolean
 }
 
 /** The voting preference that the autopilot uses: the node's own, except that a retired node never votes. */
-export function voterWish(own: VoterWish, { isRetired }: AdminState): VoterWish {
+export function effectiveVoterPreference(own: VoterPreference, { isRetired }: AdminState): VoterPreference {
   return isRetired ? { policy: 'never', isWitness: false } : own
 }
 
 /** A policy that only a newer version knows counts as the default. */
-export function wishOfRecord(record: NodeRecord | undefined): VoterWish {
+export function readVoterPreference(record: NodeRecord | undefined): VoterPreference {
   const text = record?.voter_policy
   const policy = text === 'always' || text === 'never' ? text : 'auto'
   return { policy, isWitness: record?.witness === true }
@@ -25,7 +25,7 @@ export function wishOfRecord(record: NodeRecord | undefined): VoterWish {
  * @param record `undefined` for a machine that has been offline since this node started, or for a long time.
  * @param isTemporary whether its membership expires.
  */
-export function kindOf(
+export function classifyVoterMachine(
   record: NodeRecord | undefined,
   adminState: AdminState,
   isTemporary: boolean,

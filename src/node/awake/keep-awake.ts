@@ -4,13 +4,13 @@
  */
 import { LIMITS, type Logger } from '../../base/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import { isDenial, type LockKind, type TakeLock } from './sleep-locks.ts'
+import { isDenial, type LockKind, type TakeSleepLock } from './sleep-locks.ts'
 
 interface KeepAwakeInit {
   readonly isOn: boolean
   readonly scheduler: Scheduler
   readonly logger: Logger
-  readonly takeLock: TakeLock
+  readonly takeLock: TakeSleepLock
   readonly isOnBattery: () => boolean
   readonly runsTasks: () => boolean
   /** Whether tasks that were submitted here are unfinished. */

@@ -23,7 +23,7 @@ export interface LockListener {
 }
 
 /** @returns a function that releases the lock. The listener is not called after that. */
-export type TakeLock = (kind: LockKind, listener: LockListener) => () => void
+export type TakeSleepLock = (kind: LockKind, listener: LockListener) => () => void
 
 const WHO = 'Populi Mesh'
 const WHY = 'Tasks or requests for models are running or waiting'
@@ -72,7 +72,7 @@ function environment(): NodeJS.ProcessEnv {
   return { PATH, XDG_RUNTIME_DIR, DBUS_SESSION_BUS_ADDRESS, DBUS_SYSTEM_BUS_ADDRESS, LC_ALL: 'C' }
 }
 
-export const takeLock: TakeLock = (kind, listener) => {
+export const takeSleepLock: TakeSleepLock = (kind, listener) => {
   const [program, ...args] = commandOf(kind)
   // Use a separate process group, so that `kill 0` does not reach the node and Ctrl-C does not reach the lock holder.
   const child = spawn(program, args, { env: environment(), cwd: '/', detached: true })
@@ -111,7 +111,7 @@ export const isDenial = (errors: string): boolean =>
 export const needsPolkitRule = (): boolean => canSuspend() && !isWsl() && existsSync('/etc/polkit-1/rules.d')
 
 /** Whether logind runs and refuses this process the lock that blocks a suspend. */
-export function isBlockingDenied(): Promise<boolean> {
+export function isSleepLockDenied(): Promise<boolean> {
   const args = ['--mode=block', ...SLEEP, '--why=populi doctor tries the lock', 'true']
   return new Promise((resolve) => {
     execFile(

@@ -1,7 +1,7 @@
 import { CodedError, toCodedError } from '../../base/index.ts'
 import type { SettingsOwner } from '../../base/values/index.ts'
 import { type ConfigFlags, loadConfig, type WholeConfig } from './load-config.ts'
-import type { RemoteUse } from './remote-use.ts'
+import type { RemoteExecutionConfig } from './remote-use.ts'
 import { allSettings, SETTINGS } from './settings.ts'
 import type { TomlValue } from './toml-edit.ts'
 import { writeSettings } from './write-settings.ts'
@@ -11,7 +11,7 @@ import { writeSettings } from './write-settings.ts'
  * @returns a function that saves them to `populi.toml`.
  * @throws CodedError `config.*`, as does the returned function.
  */
-export function settingsToKeep(
+export function prepareInitialSettings(
   dataDir: string,
   flags: ConfigFlags | undefined,
   features: readonly SettingsOwner[],
@@ -41,11 +41,11 @@ function valueInFile(value: unknown): TomlValue {
  * @param read loads the configuration as the node does.
  * @throws CodedError `config.*`
  */
-export function changeLend(
+export function updateLendSetting(
   dataDir: string,
   on: boolean | undefined,
   read: () => Pick<WholeConfig, 'witness' | 'remote'>,
-): RemoteUse {
+): RemoteExecutionConfig {
   const { witness, remote } = read()
   if (on === undefined || witness) return remote
   writeSettings(dataDir, { [SETTINGS.lend.key]: on })
@@ -57,7 +57,7 @@ export function changeLend(
  * must always be able to reclaim the machine.
  * @returns `thrown`, with a hint that says whether the setting was saved.
  */
-export function offDespite(thrown: unknown, dataDir: string, key: string): CodedError {
+export function disableSettingAfterError(thrown: unknown, dataDir: string, key: string): CodedError {
   const { code, message, hint, details } = toCodedError(thrown)
   let outcome = `${key} is off in spite of this`
   try {

@@ -12,8 +12,8 @@ import {
 import { isMacos, isWsl } from '../../os/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { type FacadeConfig, facadeConfig } from './facade-config.ts'
-import { type Layers, readSetting, sourceOf } from './read-setting.ts'
-import { type RemoteUse, readRemoteUse } from './remote-use.ts'
+import { type ConfigLayers, readSetting, sourceOf } from './read-setting.ts'
+import { type RemoteExecutionConfig, readRemoteExecutionConfig } from './remote-use.ts'
 import {
   allSettings,
   FLEET_DEFAULTS,
@@ -53,7 +53,7 @@ export interface NodeConfig {
   readonly witness: boolean
   /** Portable mode: this system cannot prove that a command has ended, so the node runs none (ADR 0088). No setting changes it. */
   readonly runsNoCommands?: boolean
-  readonly remote: RemoteUse
+  readonly remote: RemoteExecutionConfig
   readonly lending: Lending
   readonly fleetRole?: FleetRole | undefined
   readonly labels: readonly string[]
@@ -128,7 +128,7 @@ export function readConfigFile(dataDir: string, features: readonly SettingsOwner
 }
 
 /** The configuration of a data directory for a command that starts no node. */
-export const configAtRest = (dataDir: string, features: readonly SettingsOwner[]): WholeConfig =>
+export const loadOfflineConfig = (dataDir: string, features: readonly SettingsOwner[]): WholeConfig =>
   loadConfig({ dataDir, env: process.env, flags: {}, features })
 
 /** The values of a feature's settings. */
@@ -145,10 +145,10 @@ export function loadConfig(init: {
   readonly flags: ConfigFlags
   readonly features: readonly SettingsOwner[]
   /** `command line` when absent. */
-  readonly flagsFrom?: Layers['flagsFrom']
+  readonly flagsFrom?: ConfigLayers['flagsFrom']
 }): WholeConfig {
   const { path: filePath, values } = readConfigFile(init.dataDir, init.features)
-  const layers: Layers = {
+  const layers: ConfigLayers = {
     flagsFrom: init.flagsFrom ?? 'command line',
     env: init.env,
     file: values,
@@ -177,7 +177,7 @@ export function loadConfig(init: {
     stopGraceMs: fittingGrace(stopGraceMs, leaseTtlMs),
     ...partInFleet(flags, layers, witness),
     ...(isMacos() && { runsNoCommands: true }),
-    remote: readRemoteUse(flags, layers, witness),
+    remote: readRemoteExecutionConfig(flags, layers, witness),
     ...read('hasPrivateTasks'),
     ...clockOfLeases(flags, layers),
     ...read('bindsTasks', 'meshEnabled', 'keepsAwake', 'gatesOpen', 'hasGroups', 'isScored'),
@@ -191,14 +191,17 @@ export function loadConfig(init: {
 }
 
 /** `ALL_PROXY` belongs to other programs too, so a value that is no SOCKS5 proxy is not an error. */
-function proxyOf(flags: ConfigFlags, layers: Layers): string | undefined {
+function proxyOf(flags: ConfigFlags, layers: ConfigLayers): string | undefined {
   const general = layers.env['ALL_PROXY'] || layers.env['all_proxy'] || 'off'
   const proxy = readSetting(SETTINGS.proxy, flags.proxy, layers) ?? SETTINGS.proxy.kind.read(general)
   return proxy instanceof Refused || proxy === 'off' ? undefined : proxy
 }
 
 /** Reads the lease clock settings. Lease safety needs a drift bound only for each machine's own clock, so one machine can raise it alone. */
-function clockOfLeases(flags: ConfigFlags, layers: Layers): Pick<NodeConfig, 'leaseClock' | 'driftRatio'> {
+function clockOfLeases(
+  flags: ConfigFlags,
+  layers: ConfigLayers,
+): Pick<NodeConfig, 'leaseClock' | 'driftRatio'> {
   const given = readSetting(SETTINGS.leaseClock, flags.leaseClock, layers)
   const leaseClock = given === 'auto' && isWsl() ? 'wsl' : given
   const isUnreliable = leaseClock === 'wsl' || leaseClock === 'unreliable'
@@ -209,7 +212,7 @@ function clockOfLeases(flags: ConfigFlags, layers: Layers): Pick<NodeConfig, 'le
 /** The fleet role changes only defaults, so an explicit setting wins. */
 function partInFleet(
   flags: ConfigFlags,
-  layers: Layers,
+  layers: ConfigLayers,
   isWitness: boolean,
 ): Pick<WholeConfig, 'fleetRole' | 'voterPolicy' | 'isVoterPolicySet' | 'lending'> {
   const fleetRole = readSetting(SETTINGS.fleetRole, flags.fleetRole, layers)
@@ -225,7 +228,7 @@ function partInFleet(
 }
 
 /** A listen address on the command line overrides the interfaces in `populi.toml` for this run. */
-function interfacesOf(flags: ConfigFlags, layers: Layers): readonly string[] {
+function interfacesOf(flags: ConfigFlags, layers: ConfigLayers): readonly string[] {
   const isAddressGiven = flags.peerHost !== undefined || flags.facadeHost !== undefined
   if (flags.peerOn === undefined && isAddressGiven) return []
   const on = readSetting(SETTINGS.peerOn, flags.peerOn, layers)

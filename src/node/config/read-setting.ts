@@ -1,9 +1,14 @@
 /** Reads one setting. In order of precedence: flag, environment, `populi.toml`, default. */
 
 import { CodedError } from '../../base/index.ts'
-import { acceptedBy, Refused, type Setting, shownText } from '../../base/values/index.ts'
+import {
+  describeAcceptedValues,
+  formatValueForError,
+  Refused,
+  type Setting,
+} from '../../base/values/index.ts'
 
-export interface Layers {
+export interface ConfigLayers {
   /** Where the flags come from: a person on the command line, or the program that embeds the node. Errors name it. */
   readonly flagsFrom: 'command line' | 'program'
   readonly env: Readonly<Record<string, string | undefined>>
@@ -17,24 +22,27 @@ interface Found {
 }
 
 /** Rejects an invalid value with an error that names the key, the value and what is accepted. @throws CodedError `config.invalid` */
-export function readSetting<Value>(setting: Setting<Value>, flag: unknown, layers: Layers): Value {
+export function readSetting<Value>(setting: Setting<Value>, flag: unknown, layers: ConfigLayers): Value {
   const found = find(setting, flag, layers)
   if (found === undefined) return setting.default
   const value = setting.kind.read(found.given)
   if (!(value instanceof Refused)) return value
   throw new CodedError('config.invalid', {
     key: setting.key,
-    got: setting.kind.isConfidential === true ? '…' : shownText(found.given),
+    got: setting.kind.isConfidential === true ? '…' : formatValueForError(found.given),
     source: found.source,
-    accepts: acceptedBy(setting.kind, value),
+    accepts: describeAcceptedValues(setting.kind, value),
   })
 }
 
 /** Where the value of a setting comes from; `undefined` for its default. */
-export const sourceOf = (setting: Setting<unknown>, flag: unknown, layers: Layers): string | undefined =>
-  find(setting, flag, layers)?.source
+export const sourceOf = (
+  setting: Setting<unknown>,
+  flag: unknown,
+  layers: ConfigLayers,
+): string | undefined => find(setting, flag, layers)?.source
 
-function find(setting: Setting<unknown>, flag: unknown, layers: Layers): Found | undefined {
+function find(setting: Setting<unknown>, flag: unknown, layers: ConfigLayers): Found | undefined {
   if (flag !== undefined)
     return {
       given: flag,

@@ -1,10 +1,10 @@
 /** Derives from the settings whether this node runs other nodes' tasks and may send tasks to them. ADR 0036 has the table. */
 import { CodedError } from '../../base/index.ts'
-import { type Layers, readSetting, sourceOf } from './read-setting.ts'
+import { type ConfigLayers, readSetting, sourceOf } from './read-setting.ts'
 import { SETTINGS } from './settings.ts'
 
 /** `populi lend` and `populi switch` replace these fields while the node runs. */
-export interface RemoteUse {
+export interface RemoteExecutionConfig {
   /** Tasks may be sent to other nodes only if both this and `leaseGating` are on. */
   remoteExecute: boolean
   leaseGating: boolean
@@ -19,11 +19,11 @@ export interface RemoteUse {
 type Deciding = 'remoteExecute' | 'leaseGating' | 'lend' | 'witness'
 
 /** @throws CodedError `config.invalid` */
-export function readRemoteUse(
+export function readRemoteExecutionConfig(
   flags: Readonly<Partial<Record<Deciding, unknown>>>,
-  layers: Layers,
+  layers: ConfigLayers,
   witness: boolean,
-): RemoteUse {
+): RemoteExecutionConfig {
   const clause = (name: Deciding, value?: boolean): string => {
     const { key } = SETTINGS[name]
     if (value === undefined) return `\`${key}\` is not set`

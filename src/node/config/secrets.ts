@@ -31,7 +31,8 @@ const QUOTED = /^(["'`“”‘’„«]).*["'`“”‘’»]$/s
  * contains the secret.
  */
 export function loadSecrets(env: Readonly<Record<string, string | undefined>>): FacadeSecrets {
-  const secret = (name: SecretName): string | undefined => filled(env[name]) ?? fromFile(`${name}_FILE`, env)
+  const secret = (name: SecretName): string | undefined =>
+    trimToUndefined(env[name]) ?? readSecretFile(`${name}_FILE`, env)
   const token = (name: SecretName): string | undefined => {
     const found = secret(name)
     if (found === undefined || TOKEN.test(found)) return found
@@ -56,19 +57,19 @@ export function loadSecrets(env: Readonly<Record<string, string | undefined>>): 
 
 /** The files from which the secrets come. */
 export const secretFiles = (env: Readonly<Record<string, string | undefined>>): readonly string[] =>
-  Object.keys(SECRETS).flatMap((name) => filled(env[`${name}_FILE`]) ?? [])
+  Object.keys(SECRETS).flatMap((name) => trimToUndefined(env[`${name}_FILE`]) ?? [])
 
-export function filled(text: string | undefined): string | undefined {
+export function trimToUndefined(text: string | undefined): string | undefined {
   const trimmed = text?.trim()
   return trimmed === '' ? undefined : trimmed
 }
 
 /** Reads a secret from the file that the variable `name` points to. An empty file is an error, because it could leave the façade open. */
-export function fromFile(
+export function readSecretFile(
   name: string,
   env: Readonly<Record<string, string | undefined>>,
 ): string | undefined {
-  const path = filled(env[name])
+  const path = trimToUndefined(env[name])
   if (path === undefined) return undefined
   const refuse = (source: string, cause?: unknown): CodedError =>
     new CodedError(
@@ -84,7 +85,7 @@ export function fromFile(
     )
   let secret: string | undefined
   try {
-    secret = filled(readTextFile(path, LIMITS.writtenFileBytesMax))
+    secret = trimToUndefined(readTextFile(path, LIMITS.writtenFileBytesMax))
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
     throw refuse(describeFileError(cause), cause)
@@ -97,7 +98,7 @@ export function fromFile(
 }
 
 /** The tokens and keys that the façade accepts. @throws CodedError `config.invalid` for a secret that cannot be read. */
-export const credentialsOf = ({ facade }: { readonly facade: FacadeConfig }): Credentials => ({
+export const loadFacadeCredentials = ({ facade }: { readonly facade: FacadeConfig }): Credentials => ({
   secrets: loadSecrets(process.env),
   signatureKeys: new Set(facade.signatureKeys),
 })

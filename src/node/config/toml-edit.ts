@@ -10,7 +10,7 @@ import { tomlValues } from './toml-file.ts'
 export type TomlValue = string | number | boolean | readonly string[]
 
 /** @param key the dotted key, such as `remote.lend`. @returns the edited text, or `undefined` if no edit is safe. */
-export function withSetting(text: string, key: string, value: TomlValue): string | undefined {
+export function setTomlValue(text: string, key: string, value: TomlValue): string | undefined {
   const now = tomlValues(text)
   if (isDeepStrictEqual(now.get(key), value)) return text
   const wanted = new Map(now).set(key, value)

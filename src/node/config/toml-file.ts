@@ -1,7 +1,7 @@
 /** `populi.toml` as dotted keys: `[peer]` with `port = 9846` becomes `peer.port` → `9846`. */
 import { parse, type TomlTable } from 'smol-toml'
 import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
-import { nearest } from '../../base/values/index.ts'
+import { findClosestWord } from '../../base/values/index.ts'
 import { isTable, parseToml, readTextFile } from '../text-files/index.ts'
 
 export interface TomlFile {
@@ -25,7 +25,7 @@ export function readTomlFile(
 ): TomlFile {
   const text = fileText(path)
   const values = parsed(path, text, tables)
-  for (const key of values.keys()) if (!known.has(key)) throw unknownKey(key, path, known)
+  for (const key of values.keys()) if (!known.has(key)) throw unknownKeyError(key, path, known)
   return { path, text, values }
 }
 
@@ -87,9 +87,9 @@ function* leaves(
 }
 
 /** @param where a human-readable description of where the key was found. */
-export function unknownKey(key: string, where: string, known: Iterable<string>): CodedError {
+export function unknownKeyError(key: string, where: string, known: Iterable<string>): CodedError {
   const names = [...known].sort()
-  const meant = nearest(key, names)
+  const meant = findClosestWord(key, names)
   return new CodedError('config.unknown_key', {
     key,
     path: where,

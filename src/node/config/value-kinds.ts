@@ -5,19 +5,19 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { z } from 'zod'
 import { isSecretVariable, LIMITS } from '../../base/index.ts'
 import {
-  hostAndPort,
+  integerKind,
   isWildcard,
   listKind,
   mapKind,
-  namedLines,
+  parseNameValueLines,
   Refused,
+  splitHostPort,
   textKind,
   type ValueKind,
-  wholeKind,
   wordKind,
 } from '../../base/values/index.ts'
 
-export const portKind = wholeKind(0, 65_535, 'a whole number from 0 to 65535, where 0 means any free port')
+export const portKind = integerKind(0, 65_535, 'a whole number from 0 to 65535, where 0 means any free port')
 
 /** The text of an option or variable is also split at spaces, because none of these values can contain one. */
 const listOf = (item: ValueKind<string>, max: number, what: string): ValueKind<readonly string[]> =>
@@ -28,7 +28,7 @@ const peerAddressKind = wordKind(
   'an address such as 192.168.1.5:9846 or /ip4/192.168.1.5/tcp/9846',
   (text) => {
     if (isMultiaddr(text)) return text
-    const { host, port } = hostAndPort(text)
+    const { host, port } = splitHostPort(text)
     if (port === undefined) return new Refused(host.includes('/') ? undefined : `${text} has no port`)
     const protocol = host.includes(':') ? 'ip6' : /^[\d.]+$/.test(host) ? 'ip4' : 'dns'
     const address = `/${protocol}/${host}/tcp/${port}`
@@ -43,9 +43,11 @@ export const peerAddressesKind = listOf(
 )
 
 /** Splits an entry of `peer.addresses`. */
-export function memberAddressOf(text: string): { readonly name: string } & ReturnType<typeof hostAndPort> {
+export function parseMemberAddress(
+  text: string,
+): { readonly name: string } & ReturnType<typeof splitHostPort> {
   const [name = '', address = ''] = text.split(/=(.*)/)
-  return { name: name.toLowerCase(), ...hostAndPort(address) }
+  return { name: name.toLowerCase(), ...splitHostPort(address) }
 }
 
 const MEMBER_ADDRESS = 'desk=100.64.0.1 or desk=desk.example.org:9846'
@@ -53,7 +55,7 @@ const MEMBER_ADDRESS = 'desk=100.64.0.1 or desk=desk.example.org:9846'
 export const memberAddressesKind = listOf(
   wordKind(`a name and an address, such as ${MEMBER_ADDRESS}`, (text) => {
     if (!text.includes('=')) return new Refused(`${text} lacks the name of its machine`)
-    const { name, host, port = '1' } = memberAddressOf(text)
+    const { name, host, port = '1' } = parseMemberAddress(text)
     const isHost = isIP(host) !== 0 || /^[\w.-]*[a-z][\w.-]*$/i.test(host)
     return name !== '' && isHost && Number(port) > 0 && Number(port) < 65_536 ? text : new Refused()
   }),
@@ -124,7 +126,7 @@ export const variablesKind: ValueKind<Readonly<Record<string, string>>> = {
   isConfidential: true,
   read: (given) => {
     if (typeof given !== 'string' && (typeof given !== 'object' || Array.isArray(given))) return new Refused()
-    const entries = typeof given === 'string' ? namedLines(given) : Object.entries(given ?? {})
+    const entries = typeof given === 'string' ? parseNameValueLines(given) : Object.entries(given ?? {})
     const variables = new Map<string, string>()
     for (const [name, value] of entries) {
       const text = variableText(name, value)

@@ -1,7 +1,7 @@
 /** Environment variables that are set but have no effect. The node logs them when it starts. */
 
 import type { Logger } from '../../base/index.ts'
-import { nearest, PATH_VARIABLE_PREFIX, type SettingsOwner } from '../../base/values/index.ts'
+import { findClosestWord, PATH_VARIABLE_PREFIX, type SettingsOwner } from '../../base/values/index.ts'
 import { allSettings } from './settings.ts'
 
 /** Variables of the older orchestrator, with their replacements. */
@@ -55,7 +55,7 @@ const OTHER_VARIABLES: readonly string[] = [
 ]
 
 /** Warns about each variable that is set but has no effect: obsolete variables and unknown `POPULI_*` names. */
-export function tellIdleVariables(
+export function warnAboutUnusedVariables(
   env: Readonly<Record<string, string | undefined>>,
   logger: Logger,
   features: readonly SettingsOwner[],
@@ -72,7 +72,7 @@ export function tellIdleVariables(
   for (const variable of Object.keys(env)) {
     if (!variable.startsWith('POPULI_') || known.has(variable) || !isSet(variable)) continue
     if (variable.startsWith(PATH_VARIABLE_PREFIX)) continue
-    const meant = nearest(variable, settings)
+    const meant = findClosestWord(variable, settings)
     logger.warn(
       { variable },
       `the unknown variable ${variable} has no effect${meant === undefined ? '' : `: did you mean ${meant}?`}`,

@@ -14,7 +14,7 @@ import { join } from 'node:path'
 import { CodedError, describeFileError } from '../../base/index.ts'
 import { decodeText, encodeText } from '../text-files/index.ts'
 import { CONFIG_FILE } from './load-config.ts'
-import { type TomlValue, withSetting } from './toml-edit.ts'
+import { setTomlValue, type TomlValue } from './toml-edit.ts'
 
 /**
  * Leaves the file unchanged if it is not valid TOML.
@@ -32,7 +32,7 @@ export function writeSettings(dataDir: string, settings: Readonly<Record<string,
     const old = existing(named)
     const text = decodeText(named, old.bytes)
     const changed = all.reduce<string | undefined>(
-      (before, [key, value]) => (before === undefined ? before : withSetting(before, key, value)),
+      (before, [key, value]) => (before === undefined ? before : setTomlValue(before, key, value)),
       text,
     )
     if (changed === undefined || !encodeText(text, old.bytes).equals(old.bytes))

@@ -78,7 +78,7 @@ export const call = <Path extends Route, Input = never, Output = void>(
 ): Call<Asked<Path, Input>, Output> => ({ answer: 'value', ...declared }) as never
 
 /** A call that may block indefinitely before it answers. The handler's signal aborts when the caller disconnects. */
-export const lateCall = <Path extends Route, Output, Input = never>(
+export const blockingCall = <Path extends Route, Output, Input = never>(
   declared: Declared<Path, Input, Output> & {
     readonly output: z.ZodType<Output>
     readonly about: (task: TaskId | undefined, ...asked: Asked<Path, Input>) => Interruption
@@ -101,7 +101,10 @@ export const streamCall = <Path extends Route, Event extends { readonly type: st
   ({ answer: 'events', ...declared }) as never
 
 /** Builds an `about` function that points the user to `populi status` after an interruption. */
-export const aboutThis = (what: string) => (): Interruption => ({ what, nextCommand: 'populi status' })
+export const interruptionWithStatusHint = (what: string) => (): Interruption => ({
+  what,
+  nextCommand: 'populi status',
+})
 
 /** The functions that answer the calls in a node. */
 export type Handlers<Of extends Calls> = {
@@ -117,7 +120,7 @@ export type Client<Of extends Calls> = {
     : never
 }
 
-export const clientOf = <Of extends Calls>(
+export const buildCallClient = <Of extends Calls>(
   calls: Of,
   invoke: (call: Call, args: unknown[], name: string) => unknown,
 ): Client<Of> =>

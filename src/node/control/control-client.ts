@@ -6,11 +6,11 @@
 import type { IncomingMessage, RequestOptions } from 'node:http'
 import { type Duplex, Readable } from 'node:stream'
 import { z } from 'zod'
-import { CodedError, countPassingBytes, LIMITS, present, type TaskId } from '../../base/index.ts'
+import { CodedError, countStreamedBytes, LIMITS, present, type TaskId } from '../../base/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { fromJson, toJson } from '../transport/json.ts'
-import { BYTES, type Call, type Calls, type Client, clientOf, type Report } from './call.ts'
-import { callingAgent, callingTask } from './calling-task.ts'
+import { BYTES, buildCallClient, type Call, type Calls, type Client, type Report } from './call.ts'
+import { buildAgentHeader, buildTaskHeader } from './calling-task.ts'
 import { controlSocketPath, findControlSocket, systemCode } from './control-socket.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
 import type { RunEvent } from './views/task-view.ts'
@@ -50,11 +50,11 @@ export function connect<Of extends Calls>(
     silenceMsMax,
     agent,
   })
-  return clientOf(calls, (call, args) => caller.call(call, args))
+  return buildCallClient(calls, (call, args) => caller.call(call, args))
 }
 
 /** Makes one call over a stream to another machine. It sets no timeout; that is up to the code that owns the stream. */
-export const callOver = (stream: Duplex, peer: string, call: Call, args: unknown[]): Promise<unknown> =>
+export const callOverStream = (stream: Duplex, peer: string, call: Call, args: unknown[]): Promise<unknown> =>
   new Caller({
     open: async () => ({ createConnection: () => stream }),
     failure: (cause) => new CodedError('net.disconnected', { peer }, { cause }),
@@ -106,8 +106,8 @@ class Caller {
         ...NO_SERVER_NAME,
         headers: {
           ...(body !== undefined && { 'content-type': 'application/json', 'content-length': body.length }),
-          ...callingTask(process.env),
-          ...callingAgent(this.channel.agent),
+          ...buildTaskHeader(process.env),
+          ...buildAgentHeader(this.channel.agent),
         },
         ...(call.signal === undefined ? {} : { signal: call.signal }),
       })
@@ -130,7 +130,7 @@ class Caller {
       else
         Readable.from(call.pieces)
           .on('error', (cause) => request.destroy(cause))
-          .on('data', (piece: Uint8Array) => countPassingBytes('out', piece.length))
+          .on('data', (piece: Uint8Array) => countStreamedBytes('out', piece.length))
           .pipe(request)
     })
   }
@@ -207,7 +207,7 @@ async function* readable(
 ): AsyncGenerator<Uint8Array> {
   try {
     for await (const chunk of response) {
-      countPassingBytes('in', chunk.length)
+      countStreamedBytes('in', chunk.length)
       yield chunk
     }
   } catch (cause) {

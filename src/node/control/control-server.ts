@@ -22,7 +22,7 @@ import type { Rights } from '../roles/rights.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { firstIssue, toJson } from '../transport/json.ts'
 import { BYTES, type Call } from './call.ts'
-import { agentOfCall, taskOfCall } from './calling-task.ts'
+import { readAgentHeader, readTaskHeader } from './calling-task.ts'
 import type { Control } from './control.ts'
 import { claimControlSocket, linkControlSocket, systemCode, unlinkControlSocket } from './control-socket.ts'
 import { encodeFrame, type FrameKind, frameParts } from './run-frames.ts'
@@ -124,8 +124,8 @@ export class ControlServer {
     // Abort on shutdown: an endless input such as keystrokes would otherwise keep the node from stopping.
     if (call.input === BYTES) asked.push(addAbortSignal(this.stopping.signal, request))
     else if (call.input !== undefined) asked.push(checked(call.input, body))
-    const task = taskOfCall(request.headers)
-    const local = (task && this.init.callerOfTask?.(task)) ?? agentOfCall(request.headers)
+    const task = readTaskHeader(request.headers)
+    const local = (task && this.init.callerOfTask?.(task)) ?? readAgentHeader(request.headers)
     const who = peer ?? local ?? 'command line'
     const invoke = (...more: unknown[]): unknown => this.control.invoke(who, call, [...asked, ...more])
     if (call.answer === 'value') {

@@ -134,7 +134,7 @@ async function removeStale(path: string, dataDir: string): Promise<void> {
   }
   if (!found.isSocket())
     throw new CodedError('control.socket_unusable', { path, reason: 'it is not a socket' })
-  if (await someoneListens(path)) throw new CodedError('store.in_use', { path: dataDir })
+  if (await isSocketListening(path)) throw new CodedError('store.in_use', { path: dataDir })
   await rm(path, { force: true })
 }
 
@@ -142,7 +142,7 @@ async function removeStale(path: string, dataDir: string): Promise<void> {
  * Only a refused connection proves that no process listens. A full queue of connections, for example, means that one
  * does.
  */
-export function someoneListens(path: string): Promise<boolean> {
+export function isSocketListening(path: string): Promise<boolean> {
   return new Promise((settle) => {
     const socket = connect(path)
     socket.once('connect', () => {

@@ -3,10 +3,10 @@
 import { assert, CodedError, type TaskId, toCodedError } from '../../base/index.ts'
 import {
   type AuditEntry,
+  buildCallClient,
   type Call,
   type Calls,
   type Client,
-  clientOf,
   type Handlers,
   isAboutTask,
   NO_AUDIT,
@@ -14,14 +14,14 @@ import {
 } from './call.ts'
 
 type Handler = (...args: unknown[]) => unknown
-export type Change = Omit<AuditEntry, 'doneWith'> & {
+export type AuditedChange = Omit<AuditEntry, 'doneWith'> & {
   /** Such as `command line`, `machine attic` or `http 10.8.0.2`. */
   readonly who: string
 }
 
 interface AuditLog {
-  record(change: Change, failure?: string): void
-  attempt<Result>(change: Change, make: () => Result): Result
+  record(change: AuditedChange, failure?: string): void
+  attempt<Result>(change: AuditedChange, make: () => Result): Result
 }
 
 /** Lets a feature answer a call about a task. Returns `undefined` to use the call's regular handler. */
@@ -52,7 +52,7 @@ export class Control {
 
   /** Returns an in-process client, which skips the role check. @param who the caller, such as `browser 1` or `rule nightly`. */
   as<Of extends Calls>(who: string, calls: Of): Client<Of> {
-    return clientOf(calls, (call, args) => this.invoke(who, call, args))
+    return buildCallClient(calls, (call, args) => this.invoke(who, call, args))
   }
 
   /** Returns the call's local handler, which neither forwards to other machines nor writes to the audit log. */
@@ -74,7 +74,7 @@ export class Control {
   }
 
   private async watch(
-    entry: AuditEntry & Change,
+    entry: AuditEntry & AuditedChange,
     call: Call,
     handler: Handler,
     args: unknown[],

@@ -2,8 +2,16 @@
 
 import type { z } from 'zod'
 import type { TaskId } from '../../base/index.ts'
-import { ADMIN, ALL, GIVES, RUNS } from '../roles/role-table.ts'
-import { aboutThis, BYTES, type Client, call, lateCall, NO_AUDIT, streamCall } from './call.ts'
+import { ADMIN, ALL, EXECUTING_ROLES, SUBMITTING_ROLES } from '../roles/role-table.ts'
+import {
+  BYTES,
+  blockingCall,
+  type Client,
+  call,
+  interruptionWithStatusHint,
+  NO_AUDIT,
+  streamCall,
+} from './call.ts'
 import { allowRequestSchema, allowSchema } from './views/allow-view.ts'
 import { eventNoticeSchema, eventQuerySchema, eventsSchema } from './views/event-view.ts'
 import { explanationSchema } from './views/explanation-view.ts'
@@ -45,18 +53,23 @@ export const orderAction = (field: string, on: boolean): string => `node.${field
 
 const TASK_CALLS = {
   tasks: call({ route: 'GET /v1/tasks', roles: ALL, output: tasksSchema, audit: NO_AUDIT }),
-  task: call({ route: 'GET /v1/tasks/:id', roles: GIVES, output: taskDetailSchema, audit: NO_AUDIT }),
+  task: call({
+    route: 'GET /v1/tasks/:id',
+    roles: SUBMITTING_ROLES,
+    output: taskDetailSchema,
+    audit: NO_AUDIT,
+  }),
   /** The state of a task, and the current placement verdict for each node. */
   explain: call({
     route: 'GET /v1/tasks/:id/explanation',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     output: explanationSchema,
     audit: NO_AUDIT,
   }),
   /** Like `explain`, but a dry run for a command that has not been submitted. */
   plan: call({
     route: 'POST /v1/plan',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: runRequest,
     output: explanationSchema,
     audit: NO_AUDIT,
@@ -64,7 +77,7 @@ const TASK_CALLS = {
   /** Runs a command and streams its events, ending with the result. The task is cancelled if the caller disconnects. */
   run: streamCall({
     route: 'POST /v1/run',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: runRequest,
     output: runEventSchema as z.ZodType<RunEvent>,
     lastEvent: 'result',
@@ -77,7 +90,7 @@ const TASK_CALLS = {
   /** Submits a detached task, and resolves when it is on this node's disk. */
   submit: call({
     route: 'POST /v1/tasks',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: runRequest,
     output: taskSchema,
     // The scan of a large folder takes a while.
@@ -87,7 +100,7 @@ const TASK_CALLS = {
   /** Submits an ended task, or members of an ended array, again as a new task. */
   retry: call({
     route: 'POST /v1/tasks/:id/retry',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: retryRequestSchema,
     output: taskSchema,
     isSlow: true,
@@ -96,15 +109,15 @@ const TASK_CALLS = {
   /** Resolves when the task has ended. */
   cancel: call({
     route: 'POST /v1/tasks/:id/cancel',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: optional(cancelOptionsSchema),
     output: taskSchema,
     isSlow: true,
     audit: (id, options) => ({ action: options?.force ? 'task.abandon' : 'task.cancel', subject: id }),
   }),
-  wait: lateCall({
+  wait: blockingCall({
     route: 'POST /v1/tasks/:id/wait',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     output: taskSchema,
     about: (_, id) => aboutTask(id),
     audit: NO_AUDIT,
@@ -112,7 +125,7 @@ const TASK_CALLS = {
   /** The task does not wait for this reader: output that was removed meanwhile is reported as `missing`. */
   logs: streamCall({
     route: 'POST /v1/tasks/:id/logs',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: logRequestSchema,
     output: logEventSchema as z.ZodType<LogEvent>,
     about: (_, id) => ({ what: `the output of task ${id}`, nextCommand: `populi logs ${id}` }),
@@ -121,16 +134,27 @@ const TASK_CALLS = {
   /** Streams standard input to a task. Resolves when the node has accepted all of it, or when the task has ended. */
   input: call({
     route: 'POST /v1/tasks/:id/input',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: BYTES,
     isSlow: true,
     audit: NO_AUDIT,
   }),
   /** Streams keystrokes to a task's terminal, even if its standard input comes from a pipe. */
-  keys: call({ route: 'POST /v1/tasks/:id/keys', roles: GIVES, input: BYTES, isSlow: true, audit: NO_AUDIT }),
-  window: call({ route: 'POST /v1/tasks/:id/window', roles: GIVES, input: windowSchema, audit: NO_AUDIT }),
+  keys: call({
+    route: 'POST /v1/tasks/:id/keys',
+    roles: SUBMITTING_ROLES,
+    input: BYTES,
+    isSlow: true,
+    audit: NO_AUDIT,
+  }),
+  window: call({
+    route: 'POST /v1/tasks/:id/window',
+    roles: SUBMITTING_ROLES,
+    input: windowSchema,
+    audit: NO_AUDIT,
+  }),
   /** Detaches: the task's terminal stays open when the caller's window closes. */
-  leave: call({ route: 'POST /v1/tasks/:id/leave', roles: GIVES, audit: NO_AUDIT }),
+  leave: call({ route: 'POST /v1/tasks/:id/leave', roles: SUBMITTING_ROLES, audit: NO_AUDIT }),
 }
 
 const MESH_CALLS = {
@@ -199,7 +223,7 @@ const MACHINE_CALLS = {
   /** Reads or sets whether this node runs other nodes' tasks. A change is saved in `populi.toml` and lets running tasks finish. */
   lend: call({
     route: 'POST /v1/lend',
-    roles: RUNS,
+    roles: EXECUTING_ROLES,
     input: lendRequestSchema,
     output: lendSchema,
     audit: ({ on }) => (on === undefined ? on : { action: on ? 'node.lend' : 'node.lend_off', subject: '' }),
@@ -245,7 +269,7 @@ const MACHINE_CALLS = {
     roles: ALL,
     input: eventQuerySchema,
     output: eventNoticeSchema,
-    about: aboutThis('the events'),
+    about: interruptionWithStatusHint('the events'),
     audit: NO_AUDIT,
   }),
   /** Begins to stop the node, and returns at once. */

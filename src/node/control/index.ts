@@ -6,21 +6,21 @@
 export { toJson } from '../transport/json.ts'
 export {
   type AuditEntry,
-  aboutThis,
   BYTES,
   type Call,
   type Calls,
   type Client,
   call,
+  interruptionWithStatusHint,
   isAboutTask,
   NO_AUDIT,
   type Report,
   streamCall,
 } from './call.ts'
-export { agentName } from './calling-task.ts'
+export { sanitizeAgentName } from './calling-task.ts'
 export { Control } from './control.ts'
-export { callOver, connect } from './control-client.ts'
-export { controlSocketPath, findControlSocket, someoneListens, systemCode } from './control-socket.ts'
+export { callOverStream, connect } from './control-client.ts'
+export { controlSocketPath, findControlSocket, isSocketListening, systemCode } from './control-socket.ts'
 export { CORE_CALLS, type CoreClient } from './core-calls.ts'
 export type { AllowView } from './views/allow-view.ts'
 export { type EventNotice, type EventQuery, eventSchema, type NodeEvent } from './views/event-view.ts'
@@ -43,8 +43,8 @@ export {
 export {
   type GpuHour,
   type GpuView,
+  gpuHourSchema,
   gpuSchema,
-  hourSchema,
   type NodeGpusView,
   nodeGpusSchema,
 } from './views/gpu-view.ts'
@@ -78,12 +78,12 @@ export {
   taskNameRequestSchema,
   taskPageSchema,
   taskQuerySchema,
-  type Unasked,
+  type UnqueriedNode,
 } from './views/task-list-view.ts'
 export {
   type DownloadStateView,
-  type FilesMoved,
-  type LeftOutView,
+  type ExcludedPathView,
+  type FileTransferProgress,
   type LogEvent,
   type LogRequest,
   logEventSchema,

@@ -6,7 +6,7 @@ import { openStores } from '../../store/index.ts'
 import { loadIdentity } from '../identity/index.ts'
 import { loadRoster } from '../members/roster-store.ts'
 import { storePath } from './folder.ts'
-import { checkFolder } from './folder-access.ts'
+import { checkDataDirAccess } from './folder-access.ts'
 
 const SETTINGS = 'populi.toml'
 
@@ -25,7 +25,7 @@ export interface ArchivedFolder {
 export function archiveDataDir(folder: string): ArchivedFolder | undefined {
   const dataDir = resolve(folder)
   if (!existsSync(dataDir)) return undefined
-  checkFolder(dataDir, { command: 'up --new-key' })
+  checkDataDirAccess(dataDir, { command: 'up --new-key' })
   try {
     const { path, moveBack } = moveAway(dataDir)
     if (existsSync(join(path, SETTINGS))) copyFileSync(join(path, SETTINGS), join(dataDir, SETTINGS))
@@ -82,7 +82,7 @@ function unusedPath(dataDir: string): string {
 }
 
 /** Reads the names of a stopped node and its peers from its data directory; `undefined` if it belongs to no mesh. @throws CodedError `store.*` */
-export async function machineAtRest(
+export async function readStoppedNodeInfo(
   folder: string,
 ): Promise<{ readonly nodeId: string; readonly others: readonly string[] } | undefined> {
   const dataDir = resolve(folder)

@@ -63,7 +63,7 @@ interface Purpose {
  * Does nothing when there is no such folder.
  * @throws CodedError `store.other_account`, `store.no_access`, `store.read_only`, `store.wrong_kind`
  */
-export function checkFolder(
+export function checkDataDirAccess(
   dataDir: string,
   { command, isMaking = false, isReading = false }: Purpose,
   account = THIS_ACCOUNT,

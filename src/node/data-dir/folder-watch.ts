@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { storePath } from './folder.ts'
-import { checkFolder } from './folder-access.ts'
+import { checkDataDirAccess } from './folder-access.ts'
 
 export class FolderWatch {
   private readonly dataDir: string
@@ -41,7 +41,7 @@ export class FolderWatch {
   poll(): CodedError | undefined {
     try {
       if (!this.isHeld(statSync(this.lock))) return this.gone()
-      checkFolder(this.dataDir, { command: 'up' })
+      checkDataDirAccess(this.dataDir, { command: 'up' })
       return undefined
     } catch (cause) {
       if (isAbsent(cause)) return this.gone()

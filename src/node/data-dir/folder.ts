@@ -14,12 +14,12 @@ import {
   allSettings,
   type ConfigFlags,
   loadConfig,
+  prepareInitialSettings,
   readConfigFile,
   SETTINGS,
-  settingsToKeep,
   type WholeConfig,
 } from '../config/index.ts'
-import { configAtRest } from '../config/load-config.ts'
+import { loadOfflineConfig } from '../config/load-config.ts'
 import {
   type Credential,
   describeMembership,
@@ -34,8 +34,8 @@ import {
   systemBackOff,
 } from '../identity/index.ts'
 import { saveRoster } from '../members/roster-store.ts'
-import { saveTrusted } from '../members/trust-store.ts'
-import { checkFolder } from './folder-access.ts'
+import { saveTrustedSubmitters } from '../members/trust-store.ts'
+import { checkDataDirAccess } from './folder-access.ts'
 
 export type MadeFolder = OwnMembership
 
@@ -60,8 +60,8 @@ export async function initNode(
   features: readonly SettingsOwner[],
 ): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
-  checkFolder(dataDir, { command: 'init', isMaking: true })
-  const keep = settingsToKeep(dataDir, options.settings, features)
+  checkDataDirAccess(dataDir, { command: 'init', isMaking: true })
+  const keep = prepareInitialSettings(dataDir, options.settings, features)
   const clock = new SystemClock()
   const identity = await initScope({
     dataDir,
@@ -91,22 +91,22 @@ export async function joinNode(
   features: readonly SettingsOwner[],
 ): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
-  checkFolder(dataDir, { command: 'join -', isMaking: true })
+  checkDataDirAccess(dataDir, { command: 'join -', isMaking: true })
   const flags = withTraits(dataDir, options.invite, options.settings, features)
-  let keep = settingsToKeep(dataDir, flags, features)
+  let keep = prepareInitialSettings(dataDir, flags, features)
   const { proxy } = loadConfig({ dataDir, env: process.env, flags: flags ?? {}, features })
   const clock = new SystemClock()
   const identity = await joinScope({
     dataDir,
     inviteText: options.invite,
     nodeId: options.nodeId,
-    addresses: configAtRest(dataDir, features).announce,
+    addresses: loadOfflineConfig(dataDir, features).announce,
     clock,
     backOff: systemBackOff(options.onWait),
     proxy,
     // Save the proxy, because a service or a later shell may lack the environment variable that named it.
     onProxied: () => {
-      keep = settingsToKeep(dataDir, { ...flags, proxy }, features)
+      keep = prepareInitialSettings(dataDir, { ...flags, proxy }, features)
     },
     prepare: (made) => withFreshStores(dataDir, made, () => Promise.resolve()),
   })
@@ -120,12 +120,12 @@ export async function joinNode(
  * @returns the keys whose given values are in the file.
  * @throws CodedError `config.*`; as `checkDataDirAccess`
  */
-export function keepSettings(
+export function saveSettingsFromFlags(
   dataDir: string,
   { lend, peerOn, memberAddresses, ...others }: ConfigFlags,
   features: readonly SettingsOwner[],
 ): readonly string[] {
-  checkFolder(dataDir, { command: 'up' })
+  checkDataDirAccess(dataDir, { command: 'up' })
   const inFile = (setting: Setting<unknown>): unknown => {
     const value = readConfigFile(dataDir, features).values.get(setting.key)
     return value === undefined ? undefined : setting.kind.read(value)
@@ -143,7 +143,7 @@ export function keepSettings(
       memberAddresses: added(SETTINGS.memberAddresses, memberAddresses),
     }),
   }
-  if (Object.keys(flags).length > 0) settingsToKeep(dataDir, flags, features)()
+  if (Object.keys(flags).length > 0) prepareInitialSettings(dataDir, flags, features)()
   return Object.entries(allSettings(features)).flatMap(([name, { key }]) => (name in flags ? key : []))
 }
 
@@ -191,7 +191,7 @@ async function withFreshStores(
       identity.roster.map((peer) => rosterEntryOf(identity, peer)),
     )
     await markOwnAccountOnly(stores.meta)
-    await saveTrusted(stores.meta, [])
+    await saveTrustedSubmitters(stores.meta, [])
     await work(stores)
   } finally {
     await stores.close()

@@ -7,25 +7,25 @@ import {
   openStores,
   type RebuildReport,
   rebuildForRejoin,
-  requireFree,
+  requireDatabaseUnlocked,
   type StoreReport,
 } from '../../store/index.ts'
 import { loadIdentity } from '../identity/index.ts'
 import { storePath } from './folder.ts'
-import { checkFolder } from './folder-access.ts'
+import { checkDataDirAccess } from './folder-access.ts'
 
 /** @throws CodedError `store.absent`, `store.in_use`, `store.corrupt` */
 export async function checkStore(dataDir: string): Promise<StoreReport> {
   const folder = resolve(dataDir)
-  checkFolder(folder, { command: 'store check', isReading: true })
+  checkDataDirAccess(folder, { command: 'store check', isReading: true })
   await loadIdentity(folder, new SystemClock().wall())
   return checkStores(storePath(folder))
 }
 
 /** Whether a process has the store open. A node closes it last of all when it stops. */
-export async function isInUse(dataDir: string): Promise<boolean> {
+export async function isStoreInUse(dataDir: string): Promise<boolean> {
   try {
-    await requireFree(storePath(resolve(dataDir)))
+    await requireDatabaseUnlocked(storePath(resolve(dataDir)))
     return false
   } catch (thrown) {
     if (thrown instanceof CodedError && thrown.code === 'store.in_use') return true
@@ -42,7 +42,7 @@ export async function isInUse(dataDir: string): Promise<boolean> {
  */
 export async function rejoinStore(dataDir: string, { force = false } = {}): Promise<RebuildReport> {
   const folder = resolve(dataDir)
-  checkFolder(folder, { command: 'store rejoin' })
+  checkDataDirAccess(folder, { command: 'store rejoin' })
   const { peerId } = await loadIdentity(folder, new SystemClock().wall())
   const path = storePath(folder)
   if (!force) await refuseNeedless(path, peerId)

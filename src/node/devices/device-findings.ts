@@ -14,7 +14,7 @@ export type WithholdReason =
   | 'gpu_lost'
   | 'gpu_unreadable'
 
-export interface Finding {
+export interface DeviceFinding {
   readonly uuid: string
   readonly reason: WithholdReason
   /** Human-readable: the remaining processes, or the driver's message. */
@@ -24,11 +24,11 @@ export interface Finding {
 type ReadySample = Extract<DriverSample, { state: 'ready' }>
 
 /** @param livesAs returns the start time of the process that currently has this pid, so that a reused pid is recognised. */
-export function findingsOf(
+export function findUnreleasedDevices(
   { devices }: ReadySample,
   processes: readonly ProcessIdentity[],
   livesAs: (pid: number) => number | undefined,
-): readonly Finding[] {
+): readonly DeviceFinding[] {
   const ours = new Map(processes.map(({ pid, startTicks }) => [pid, startTicks]))
   return devices.flatMap((device) => findingOf(device, ours, livesAs) ?? [])
 }
@@ -37,7 +37,7 @@ function findingOf(
   device: Device,
   ours: ReadonlyMap<number, number>,
   livesAs: (pid: number) => number | undefined,
-): Finding | undefined {
+): DeviceFinding | undefined {
   const uuid = uuidOf(device)
   const listed = device.processes
   if ('missing' in listed) {
@@ -65,4 +65,4 @@ export function uuidOf({ uuid, index }: Device): string {
 }
 
 /** Whether the finding means that the execution may still be running. A lost device runs nothing, although it is withheld. */
-export const isUnproven = ({ reason }: Finding): boolean => reason !== 'gpu_lost'
+export const blocksReleaseProof = ({ reason }: DeviceFinding): boolean => reason !== 'gpu_lost'

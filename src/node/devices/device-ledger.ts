@@ -1,13 +1,13 @@
 /**
  * Records which task holds which devices. Devices are assigned only here, so two tasks never hold the same one unless both asked to
- * share. Placement already ran `fitDevices` when it chose this node; it runs again here, because another task may have taken a device
+ * share. Placement already ran `chooseGpusForTask` when it chose this node; it runs again here, because another task may have taken a device
  * since.
  *
  * The ledger is kept in memory. After a restart, the driver's process list shows what is still in use, and is correct even where a stored
  * record would not be.
  */
 import type { ExecutionId, Reason, Resources } from '../../base/index.ts'
-import { type Device, deviceObjections, fitDevices } from '../../placement/index.ts'
+import { chooseGpusForTask, type Device, deviceObjections } from '../../placement/index.ts'
 
 interface Assignment {
   readonly execution: ExecutionId
@@ -32,7 +32,7 @@ export class DeviceLedger {
     // A CUDA process that uses a MIG instance sees no other device, so multi-GPU tasks cannot use MIG.
     const isForSeveral = (resources.gpus ?? 0) > 1
     const usable = isForSeveral ? devices.filter(({ uuid }) => !uuid.startsWith('MIG-')) : devices
-    const fit = fitDevices(resources, usable)
+    const fit = chooseGpusForTask(resources, usable)
     if (fit === undefined) return deviceObjections(resources, usable)[0] ?? 'gpu_missing'
     const { min_vram_mib: reservedMib = 0, share_gpu: isShared = false } = resources
     const uuids = fit.devices.map(({ uuid }) => uuid)

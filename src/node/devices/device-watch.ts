@@ -19,9 +19,9 @@ import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
-import { type Finding, findingsOf, isUnproven, uuidOf } from './device-findings.ts'
+import { blocksReleaseProof, type DeviceFinding, findUnreleasedDevices, uuidOf } from './device-findings.ts'
 import { isDesktop } from './gpu-users.ts'
-import { EVERY_DEVICE_OF, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
+import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
 
 /** The driver of this machine, or its replacement in a test. */
 export interface DeviceDriver {
@@ -53,7 +53,7 @@ interface DeviceWatchInit {
   /** Called with every answer of the driver. */
   readonly onSample: (sample: DriverSample) => void
   /** Called when a device is withheld, and with `undefined` when a withheld device is free again. */
-  readonly onWithheld: (finding: Finding | undefined) => void
+  readonly onWithheld: (finding: DeviceFinding | undefined) => void
   /** Called when a store failed. */
   readonly failed: (thrown: unknown) => void
 }
@@ -69,7 +69,7 @@ const PROOF_MS_MIN = 100
 export type DeviceWatches = Pick<DeviceWatch, 'start' | 'stop' | 'withheld' | 'renew' | 'prove'>
 
 /** Combines the watches. Each driver has its own, so that a broken driver does not hide the other driver's GPUs. */
-export const allWatches = (watches: readonly DeviceWatch[]): DeviceWatches => ({
+export const combineDeviceWatches = (watches: readonly DeviceWatch[]): DeviceWatches => ({
   start: () => {
     for (const watch of watches) watch.start()
   },
@@ -145,14 +145,14 @@ export class DeviceWatch {
       begin + PROOF_MS_MIN,
       Math.min(by ?? Number.POSITIVE_INFINITY, begin + LIMITS.gpuReleaseMsMax),
     )
-    let seen: readonly Finding[] | undefined
+    let seen: readonly DeviceFinding[] | undefined
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       const sample = this.isSilent ? undefined : await this.probeUntil(end, true)
       if (this.stopped) return false
       if (sample === undefined || sample.state === 'silent') return this.unproven(seen, processes)
       if (sample.state !== 'ready') return true
-      seen = findingsOf(sample, processes, this.init.livesAs)
-      const isReleased = !seen.some(isUnproven)
+      seen = findUnreleasedDevices(sample, processes, this.init.livesAs)
+      const isReleased = !seen.some(blocksReleaseProof)
       if (isReleased || clock.now() + pauseMs >= end) {
         this.withhold(seen, processes)
         return isReleased
@@ -162,7 +162,7 @@ export class DeviceWatch {
   }
 
   private get everyDevice(): string {
-    return EVERY_DEVICE_OF[this.init.kind]
+    return ALL_DEVICES_PLACEHOLDER[this.init.kind]
   }
 
   private get isSilent(): boolean {
@@ -200,18 +200,18 @@ export class DeviceWatch {
   }
 
   /** Findings for an unresponsive driver: they cover all known devices, because the execution may have used any of them. */
-  private silence(): readonly Finding[] {
+  private silence(): readonly DeviceFinding[] {
     const devices = this.known.length > 0 ? this.known : [this.everyDevice]
     return devices.map((uuid) => ({ uuid, reason: 'gpu_driver_silent', detail: 'no answer' }))
   }
 
   /** The driver did not answer: withholds the devices of the last findings, or all devices if it never answered during this proof. */
-  private unproven(seen: readonly Finding[] | undefined, processes: readonly ProcessIdentity[]): false {
+  private unproven(seen: readonly DeviceFinding[] | undefined, processes: readonly ProcessIdentity[]): false {
     this.withhold(seen ?? this.silence(), processes)
     return false
   }
 
-  private withhold(findings: readonly Finding[], processes: readonly ProcessIdentity[]): void {
+  private withhold(findings: readonly DeviceFinding[], processes: readonly ProcessIdentity[]): void {
     for (const finding of findings) if (this.held.withhold(finding, processes)) this.init.onWithheld(finding)
   }
 
@@ -255,7 +255,7 @@ export class DeviceWatch {
 
   /** Releases a withheld device that has no finding any more. That includes an unplugged device, which the driver no longer lists. */
   private judgeAgain(device: WithheldDevice, sample: Extract<DriverSample, { state: 'ready' }>): void {
-    const findings = findingsOf(sample, device.processes, this.init.livesAs)
+    const findings = findUnreleasedDevices(sample, device.processes, this.init.livesAs)
     const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === this.everyDevice)
     this.withhold(about, device.processes)
     if (!about.some(({ uuid }) => uuid === device.uuid)) this.release(device.uuid)

@@ -11,11 +11,18 @@
  */
 import { type BootMs, MiB } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
-import { type GpuUser, isDesktop, isLarge, nameOf, type UserRules, usersOf } from './gpu-users.ts'
+import {
+  classifyGpuProcesses,
+  exceedsDesktopMemory,
+  formatGpuProcess,
+  type GpuProcessRules,
+  type GpuUser,
+  isDesktop,
+} from './gpu-users.ts'
 import type { Gpu } from './inventory.ts'
 
 /** How long a device must be free of foreign use before it gets tasks again: three probes at the default interval. */
-export const QUIET_FOR_MS = 15_000
+export const FOREIGN_USE_COOLDOWN_MS = 15_000
 
 /** The fraction of memory that the driver itself uses: a few hundred MiB on a desktop GPU, up to 2 GiB on devices of 80 GiB and more. */
 const DRIVERS_SHARE = 1 / 32
@@ -31,10 +38,10 @@ interface Use {
 }
 
 export class ForeignUse {
-  private readonly rules: UserRules
+  private readonly rules: GpuProcessRules
   private readonly users = new Map<string, Use>()
 
-  constructor(rules: UserRules) {
+  constructor(rules: GpuProcessRules) {
     this.rules = rules
   }
 
@@ -45,14 +52,16 @@ export class ForeignUse {
       const since = this.users.get(gpu.uuid)?.since ?? now
       if (use !== undefined) this.users.set(gpu.uuid, { ...use, since, seenAt: now })
     }
-    for (const [uuid, { seenAt }] of this.users) if (now - seenAt >= QUIET_FOR_MS) this.users.delete(uuid)
+    for (const [uuid, { seenAt }] of this.users)
+      if (now - seenAt >= FOREIGN_USE_COOLDOWN_MS) this.users.delete(uuid)
   }
 
   /** The foreign program on the device, such as `4242 blender`, or `undefined` if there is none. */
   of(uuid: string): string | undefined {
     const use = this.users.get(uuid)
     return (
-      use && (use.process === undefined ? 'a program that the driver does not name' : nameOf(use.process))
+      use &&
+      (use.process === undefined ? 'a program that the driver does not name' : formatGpuProcess(use.process))
     )
   }
 
@@ -68,7 +77,7 @@ export class ForeignUse {
   }
 
   private useOf(gpu: Gpu, isLeased: boolean): Pick<Use, 'process' | 'isSmall'> | undefined {
-    const users = usersOf(gpu, this.rules)
+    const users = classifyGpuProcesses(gpu, this.rules)
     const [largest] = users
       .filter(
         ({ kind, process }) =>
@@ -79,7 +88,9 @@ export class ForeignUse {
     if (largest !== undefined) {
       const { process, kind } = largest
       const isSmall =
-        kind === 'owner' && process.usedBytes !== undefined && !isLarge(process, this.rules.desktopMib)
+        kind === 'owner' &&
+        process.usedBytes !== undefined &&
+        !exceedsDesktopMemory(process, this.rules.desktopMib)
       return { process, isSmall }
     }
     return !isLeased && hasUnlistedUser(gpu, users, this.rules.desktopMib)

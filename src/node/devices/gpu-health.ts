@@ -44,12 +44,12 @@ export const healthEntrySchema = z.strictObject({
 })
 
 type Entry = Readonly<z.output<typeof healthEntrySchema>>
-export type Evidence = Entry['evidence'][number]
+export type GpuFaultEvidence = Entry['evidence'][number]
 
-interface AdminState {
+interface HealthState {
   readonly state: 'quarantined' | 'probation'
   readonly until: UnixMs
-  readonly evidence: readonly Evidence[]
+  readonly evidence: readonly GpuFaultEvidence[]
 }
 
 export class GpuHealth {
@@ -84,7 +84,7 @@ export class GpuHealth {
   }
 
   /** `undefined`: there is no evidence against the device. */
-  of(uuid: string, now: UnixMs): AdminState | undefined {
+  of(uuid: string, now: UnixMs): HealthState | undefined {
     const entry = this.entries.get(uuid)
     if (entry === undefined) return undefined
     const { evidence, quarantinedUntil, probationUntil } = entry
@@ -149,7 +149,7 @@ export class GpuHealth {
     this.add(uuid, { reason: 'gpu_slowed_down', detail, atUnixMs: now })
   }
 
-  private add(uuid: string, evidence: Evidence, isQuarantined = true): void {
+  private add(uuid: string, evidence: GpuFaultEvidence, isQuarantined = true): void {
     const entry = this.entryOf(uuid)
     const now = evidence.atUnixMs
     const current = this.of(uuid, now)

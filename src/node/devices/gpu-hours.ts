@@ -20,7 +20,7 @@ const NAMES = Object.keys(MEASURES) as (keyof GpuHour)[]
 /** The probe results of one minute. */
 type Sums = Map<keyof GpuHour, { sum: number; probes: number }>
 
-export class GpuHours {
+export class GpuMetricsHistory {
   /** By uuid, and then by the number of the minute. */
   private readonly devices = new Map<string, Map<number, Sums>>()
 

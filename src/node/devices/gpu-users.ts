@@ -16,14 +16,14 @@ export interface GpuUser {
   readonly draws: boolean
 }
 
-export interface UserRules {
+export interface GpuProcessRules {
   readonly ownerOf: (pid: number) => ProcessOwner
   readonly desktopMib: number
   readonly ignoredPrograms: readonly string[]
   readonly isModelServer: (process: DeviceProcess) => boolean
 }
 
-export function usersOf(gpu: Gpu, rules: UserRules): readonly GpuUser[] {
+export function classifyGpuProcesses(gpu: Gpu, rules: GpuProcessRules): readonly GpuUser[] {
   const { drawing = [] } = gpu
   return processesOn(gpu).map((process) => ({
     process,
@@ -32,7 +32,7 @@ export function usersOf(gpu: Gpu, rules: UserRules): readonly GpuUser[] {
   }))
 }
 
-function kindOf(process: DeviceProcess, drawing: readonly DeviceProcess[], rules: UserRules): UserKind {
+function kindOf(process: DeviceProcess, drawing: readonly DeviceProcess[], rules: GpuProcessRules): UserKind {
   const owner = rules.ownerOf(process.pid)
   if (owner !== 'foreign') return owner
   if (rules.isModelServer(process)) return 'server'
@@ -46,9 +46,9 @@ export const isDesktop = (
   process: DeviceProcess,
   drawing: readonly DeviceProcess[],
   desktopMib: number,
-): boolean => drawing.some(({ pid }) => pid === process.pid) && !isLarge(process, desktopMib)
+): boolean => drawing.some(({ pid }) => pid === process.pid) && !exceedsDesktopMemory(process, desktopMib)
 
-export const isLarge = ({ usedBytes = 0 }: DeviceProcess, desktopMib: number): boolean =>
+export const exceedsDesktopMemory = ({ usedBytes = 0 }: DeviceProcess, desktopMib: number): boolean =>
   usedBytes > desktopMib * MiB
 
-export const nameOf = ({ pid, name = '' }: DeviceProcess): string => `${pid} ${name}`.trim()
+export const formatGpuProcess = ({ pid, name = '' }: DeviceProcess): string => `${pid} ${name}`.trim()

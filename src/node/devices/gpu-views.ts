@@ -4,10 +4,10 @@ import { MiB } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import type { MemberView } from '../../membership/index.ts'
 import { kindOf } from '../../placement/index.ts'
-import type { GpuNowView, GpuView, NodeGpusView } from '../control/views/gpu-view.ts'
-import { type MachineFacts, problemOf } from './machine-record.ts'
+import type { GpuLiveMetricsView, GpuView, NodeGpusView } from '../control/views/gpu-view.ts'
+import { describeDriverProblem, type MachineFacts } from './machine-record.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
-import { gpuOfRecord, gpusOfRecord, recordedGpu } from './recorded-gpu.ts'
+import { gpuOfRecord, gpusOfRecord, toRecordedGpu } from './recorded-gpu.ts'
 
 export function gpusOfMesh(members: readonly MemberView[], own: MachineFacts): readonly NodeGpusView[] {
   return members.map((member) => (member.self ? ownView(member, own) : viewOf(member)))
@@ -58,18 +58,21 @@ function ownView(member: MemberView, { gpus, sample, amdSample, others }: Machin
     isThere: true,
     driver: fact('driverVersion'),
     cuda: fact('cudaVersion'),
-    trouble: sample === undefined || sample.state === 'ready' || !isExpected ? amdProblem : problemOf(sample),
-    gpus: gpus.map(ownGpu),
+    trouble:
+      sample === undefined || sample.state === 'ready' || !isExpected
+        ? amdProblem
+        : describeDriverProblem(sample),
+    gpus: gpus.map(buildLocalGpuView),
     others: others.map(({ layer, name, memoryMib }) => ({ layer, name, memoryMib })),
   }
 }
 
-export const ownGpu = (gpu: OfferedGpu): GpuView => ({
-  ...gpuOfRecord(recordedGpu(gpu), gpu.freeMib, kindOf(gpu)),
+export const buildLocalGpuView = (gpu: OfferedGpu): GpuView => ({
+  ...gpuOfRecord(toRecordedGpu(gpu), gpu.freeMib, kindOf(gpu)),
   now: nowOf(gpu),
 })
 
-function nowOf({ usedMib, facts, users, evidence }: OfferedGpu): GpuNowView {
+function nowOf({ usedMib, facts, users, evidence }: OfferedGpu): GpuLiveMetricsView {
   const { utilization, temperatureC, powerMw, slowdowns } = facts
   return {
     usedMib,
@@ -82,7 +85,7 @@ function nowOf({ usedMib, facts, users, evidence }: OfferedGpu): GpuNowView {
   }
 }
 
-const programOf = ({ pid, name, usedBytes }: DeviceProcess): GpuNowView['programs'][number] => ({
+const programOf = ({ pid, name, usedBytes }: DeviceProcess): GpuLiveMetricsView['programs'][number] => ({
   pid,
   name,
   usedMib: usedBytes === undefined ? undefined : Math.ceil(usedBytes / MiB),

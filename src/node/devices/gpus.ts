@@ -20,26 +20,26 @@ import {
 } from '../../base/index.ts'
 import type { DeviceFile, ProcessOwner } from '../../exec/index.ts'
 import { type Device, type DriverSample, findSystemGpus, type SystemGpu } from '../../gpu/index.ts'
-import { type MetaStore, savedItems } from '../../store/index.ts'
+import { loadSavedItems, type MetaStore } from '../../store/index.ts'
 import type { OfferRecord } from '../../task/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
 import type { TaskDevices } from '../worker/worker-context.ts'
-import type { Finding } from './device-findings.ts'
+import type { DeviceFinding } from './device-findings.ts'
 import { DeviceLedger } from './device-ledger.ts'
 import { ForeignUse } from './foreign-use.ts'
 import { GpuHealth, healthEntrySchema } from './gpu-health.ts'
-import { GpuHours } from './gpu-hours.ts'
+import { GpuMetricsHistory } from './gpu-hours.ts'
 import {
+  buildAmdDeviceEnv,
+  buildNvidiaDeviceEnv,
   type Gpu,
   inventoryOf,
   processesOn,
   type Variables,
-  visibleAmdDevices,
-  visibleDevices,
 } from './inventory.ts'
 import type { MachineFacts } from './machine-record.ts'
-import { type ModelUse, type OfferedGpu, offerOf } from './offered-gpus.ts'
+import { buildOfferedGpu, type ModelUse, type OfferedGpu } from './offered-gpus.ts'
 import type { WithheldDevice } from './withheld-devices.ts'
 
 const KEY = 'gpu-health'
@@ -68,7 +68,7 @@ interface GpusInit {
 }
 
 export class Gpus implements TaskDevices {
-  readonly hours = new GpuHours()
+  readonly hours = new GpuMetricsHistory()
   readonly lastXids = new LastXids()
   /** Set while models are switched on. */
   models: ModelUse | undefined
@@ -89,7 +89,7 @@ export class Gpus implements TaskDevices {
   /** Loads the saved health evidence from disk. */
   constructor(init: GpusInit) {
     this.init = init
-    const entries = savedItems(init.meta, KEY, healthEntrySchema, 'health of a device', init.logger)
+    const entries = loadSavedItems(init.meta, KEY, healthEntrySchema, 'health of a device', init.logger)
     this.health = new GpuHealth(init.quarantineMs, entries)
     this.foreign = new ForeignUse({
       ...init,
@@ -145,7 +145,7 @@ export class Gpus implements TaskDevices {
   }
 
   /** Called when a device is withheld, and with `undefined` when a withheld device is free again. */
-  heldChanged(finding: Finding | undefined): void {
+  heldChanged(finding: DeviceFinding | undefined): void {
     if (finding?.reason === 'gpu_not_quiet') {
       this.health.notTerminated(finding.uuid, finding.detail, this.init.clock.wall())
       this.save()
@@ -183,12 +183,12 @@ export class Gpus implements TaskDevices {
   environmentOf(execution: ExecutionId, asked: Variables = {}): Variables {
     const amd = this.amdGpusOf(execution)
     const hasAmd = this.found.some(({ kind }) => kind === 'amd')
-    const ofAmd = hasAmd ? visibleAmdDevices(amd) : {}
+    const ofAmd = hasAmd ? buildAmdDeviceEnv(amd) : {}
     // AMD's HIP obeys CUDA_VISIBLE_DEVICES too, so an empty value would hide GPUs that this node does not manage.
     if (!this.mayHaveNvidia)
       return hasAmd && amd.length === 0 ? { CUDA_VISIBLE_DEVICES: '', ...ofAmd } : ofAmd
     const nvidia = amd.length > 0 ? [] : this.ledger.devicesOf(execution)
-    return { ...visibleDevices(nvidia, this.found, asked), ...ofAmd }
+    return { ...buildNvidiaDeviceEnv(nvidia, this.found, asked), ...ofAmd }
   }
 
   deviceFilesOf(execution: ExecutionId): readonly DeviceFile[] {
@@ -257,7 +257,7 @@ export class Gpus implements TaskDevices {
       isSilent: (kind: GpuKind) => this.samples[kind]?.state === 'silent',
       healthOf: (device: string) => this.health.of(device, wall),
     }
-    this.offered = this.found.map((gpu) => offerOf(gpu, facts))
+    this.offered = this.found.map((gpu) => buildOfferedGpu(gpu, facts))
     for (const gpu of this.offered) this.report(before.get(gpu.uuid), gpu)
     const isOther = (gpu: OfferedGpu): boolean =>
       before.get(gpu.uuid)?.state !== gpu.state || before.get(gpu.uuid)?.reason !== gpu.reason

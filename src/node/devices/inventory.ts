@@ -129,7 +129,7 @@ const BY_BUS = 'PCI_BUS_ID'
  * Environment variables that restrict a command to these AMD GPUs. ROCm's runtime filters first, and HIP numbers the rest from 0. Some
  * frameworks reject `ROCR_VISIBLE_DEVICES`, so it is not set for tasks without an AMD GPU.
  */
-export function visibleAmdDevices(own: readonly Gpu[]): Variables {
+export function buildAmdDeviceEnv(own: readonly Gpu[]): Variables {
   const [first, second] = own
   if (first === undefined) return { HIP_VISIBLE_DEVICES: '' }
   const selectors = own.flatMap(({ facts }) => facts.amd?.rocm?.selector ?? [])
@@ -147,7 +147,11 @@ export function visibleAmdDevices(own: readonly Gpu[]): Variables {
  * index. Programs that accept only indices, such as vLLM up to 0.20.1, ask for them with `CUDA_DEVICE_ORDER`.
  * @param asked the variables that the command would have otherwise.
  */
-export function visibleDevices(uuids: readonly string[], gpus: readonly Gpu[], asked: Variables): Variables {
+export function buildNvidiaDeviceEnv(
+  uuids: readonly string[],
+  gpus: readonly Gpu[],
+  asked: Variables,
+): Variables {
   // NVIDIA's container tools read `void` as "no device".
   if (uuids.length === 0) return { CUDA_VISIBLE_DEVICES: '', NVIDIA_VISIBLE_DEVICES: 'void' }
   const wantsIndices =

@@ -11,7 +11,7 @@ import type { NodeRecord } from '../../membership/index.ts'
 import { availableMemoryBytes, usableCores, usableMemoryBytes } from '../../os/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
-import { recordedGpu } from './recorded-gpu.ts'
+import { toRecordedGpu } from './recorded-gpu.ts'
 
 type Capabilities = NodeRecord['capabilities']
 
@@ -65,9 +65,9 @@ export class MachineRecord {
       ...machine,
       capabilities,
       ...countsOf(gpus, amd.length + others.length),
-      ...(amd.length > 0 && { amd_gpus: amd.map(recordedGpu), amd_gpu_free_mib: amd.map(this.freeMib) }),
+      ...(amd.length > 0 && { amd_gpus: amd.map(toRecordedGpu), amd_gpu_free_mib: amd.map(this.freeMib) }),
       ...driverFields(sample, now),
-      ...(gpus.length === 0 ? {} : { gpus: gpus.map(recordedGpu), gpu_free_mib: gpus.map(this.freeMib) }),
+      ...(gpus.length === 0 ? {} : { gpus: gpus.map(toRecordedGpu), gpu_free_mib: gpus.map(this.freeMib) }),
     }
   }
 
@@ -122,7 +122,7 @@ function driverFields(sample: DriverSample | undefined, now: UnixMs): Partial<No
   if (sample?.state !== 'ready')
     return {
       gpu_readiness_ok: false,
-      gpu_readiness_reason: sample === undefined ? 'not asked yet' : problemOf(sample),
+      gpu_readiness_reason: sample === undefined ? 'not asked yet' : describeDriverProblem(sample),
       gpu_readiness_checked_unix_ms: now,
       ...(sample === undefined || sample.state === 'absent'
         ? {}
@@ -138,7 +138,7 @@ function driverFields(sample: DriverSample | undefined, now: UnixMs): Partial<No
 }
 
 /** Human-readable: the driver's error message, or advice on what to do. */
-export const problemOf = (sample: Exclude<DriverSample, { state: 'ready' }>): string =>
+export const describeDriverProblem = (sample: Exclude<DriverSample, { state: 'ready' }>): string =>
   sample.state === 'outdated' ? 'restart this machine: its GPU driver was updated' : sample.reason
 
 const ARCH: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' }

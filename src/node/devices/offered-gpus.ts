@@ -9,10 +9,10 @@ import type { DeviceProcess } from '../../gpu/index.ts'
 import type { Device } from '../../placement/index.ts'
 import type { DeviceLedger } from './device-ledger.ts'
 import type { ForeignUse } from './foreign-use.ts'
-import type { Evidence } from './gpu-health.ts'
-import { nameOf } from './gpu-users.ts'
+import type { GpuFaultEvidence } from './gpu-health.ts'
+import { formatGpuProcess } from './gpu-users.ts'
 import { type Gpu, processesOn } from './inventory.ts'
-import { EVERY_DEVICE_OF, type WithheldDevice } from './withheld-devices.ts'
+import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice } from './withheld-devices.ts'
 
 export interface OfferedGpu extends Device {
   readonly usedMib: number
@@ -24,7 +24,7 @@ export interface OfferedGpu extends Device {
   /** Programs on the device, as far as the driver lists them. */
   readonly users: readonly DeviceProcess[]
   /** Evidence against the device, including older evidence that no longer keeps work from it. */
-  readonly evidence: readonly Evidence[]
+  readonly evidence: readonly GpuFaultEvidence[]
 }
 
 /** The model servers on this machine that can be unloaded to free a GPU. */
@@ -49,12 +49,14 @@ interface GpuFacts {
   /** Looks up health by the uuid of the physical device. */
   readonly healthOf: (
     device: string,
-  ) => { readonly state: 'quarantined' | 'probation'; readonly evidence: readonly Evidence[] } | undefined
+  ) =>
+    | { readonly state: 'quarantined' | 'probation'; readonly evidence: readonly GpuFaultEvidence[] }
+    | undefined
 }
 
 type Verdict = Pick<OfferedGpu, 'state' | 'reason' | 'heldBy'>
 
-export function offerOf(gpu: Gpu, facts: GpuFacts): OfferedGpu {
+export function buildOfferedGpu(gpu: Gpu, facts: GpuFacts): OfferedGpu {
   const { uuid, name, kind, memoryMib, usedMib, isSystemMemory, nvlinkGroup, device } = gpu
   const verdict = verdictOn(gpu, facts)
   return {
@@ -83,7 +85,7 @@ function freeMib({ uuid, memoryMib, usedMib }: Gpu, ledger: DeviceLedger): numbe
 function verdictOn(gpu: Gpu, facts: GpuFacts): Verdict {
   const { uuid, device } = gpu
   const withheld = facts.withheld.find(
-    (entry) => entry.uuid === device || entry.uuid === EVERY_DEVICE_OF[gpu.kind],
+    (entry) => entry.uuid === device || entry.uuid === ALL_DEVICES_PLACEHOLDER[gpu.kind],
   )
   if (gpu.problem !== undefined) return verdict('withheld', gpu.problem)
   if (facts.isSilent(gpu.kind)) return verdict('withheld', 'gpu_driver_silent')
@@ -102,7 +104,7 @@ function verdictOn(gpu: Gpu, facts: GpuFacts): Verdict {
   const server = facts.models?.holderOf(gpu)
   if (server !== undefined) return verdict('foreign', 'gpu_serving', server)
   const ghost = gpu.computing?.find(({ pid }) => facts.ownerOf(pid) === 'gone')
-  if (ghost !== undefined) return verdict('withheld', 'gpu_not_quiet', nameOf(ghost))
+  if (ghost !== undefined) return verdict('withheld', 'gpu_not_quiet', formatGpuProcess(ghost))
   return verdict(health?.state ?? 'free')
 }
 

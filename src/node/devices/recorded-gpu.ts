@@ -6,7 +6,7 @@ import type { OfferedGpu } from './offered-gpus.ts'
 
 type RecordedGpu = NonNullable<NodeRecord['gpus']>[number]
 
-export function recordedGpu(gpu: OfferedGpu): RecordedGpu {
+export function toRecordedGpu(gpu: OfferedGpu): RecordedGpu {
   const { uuid, name, memoryMib, state, reason, heldBy, nvlinkGroup, facts } = gpu
   const compute =
     'value' in facts.computeCapability ? facts.computeCapability.value : facts.amd?.rocm?.architecture

@@ -5,7 +5,7 @@ import {
   availableMemoryBytes,
   cpuTicks,
   isOnBattery,
-  quotaTimes,
+  readCpuQuotaTimes,
   usableCores,
   usableMemoryBytes,
 } from '../../os/index.ts'
@@ -48,6 +48,6 @@ export function systemMeter(
 }
 
 function cpuTimes(): ReturnType<typeof cpuTicks> {
-  const quota = quotaTimes()
+  const quota = readCpuQuotaTimes()
   return quota === undefined ? cpuTicks() : { busy: quota.busyMs, all: quota.totalMs }
 }

@@ -5,17 +5,17 @@ import { encode, type GpuKind, LIMITS, type Logger, type NodeId, type UnixMs } f
 import type { NodeRecord } from '../../membership/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
-import { savedItems } from '../../store/index.ts'
+import { loadSavedItems } from '../../store/index.ts'
 import type { WithheldGpuView } from '../control/views/node-view.ts'
 import type { EventSink } from '../events/node-events.ts'
-import type { Finding, WithholdReason } from './device-findings.ts'
+import type { DeviceFinding, WithholdReason } from './device-findings.ts'
 
 const KEYS = { nvidia: 'withheld-devices', amd: 'withheld-amd-devices' } as const
 
 /** A placeholder uuid for all devices of a driver that stopped answering before it listed any. */
-export const EVERY_DEVICE_OF = { nvidia: 'every device', amd: 'every AMD device' } as const
+export const ALL_DEVICES_PLACEHOLDER = { nvidia: 'every device', amd: 'every AMD device' } as const
 
-/** One entry for each device that a driver can list, and one for `EVERY_DEVICE_OF`. */
+/** One entry for each device that a driver can list, and one for `ALL_DEVICES_PLACEHOLDER`. */
 const ENTRIES_MAX = LIMITS.gpuDevicesMax + 1
 
 const reasons = [
@@ -57,7 +57,7 @@ export class WithheldDevices {
   /** Starts with the devices that were withheld before the restart. */
   constructor(init: WithheldDevicesInit) {
     this.init = init
-    const entries = savedItems(init.meta, KEYS[init.kind], entrySchema, 'withheld device', init.logger)
+    const entries = loadSavedItems(init.meta, KEYS[init.kind], entrySchema, 'withheld device', init.logger)
     this.entries = new Map(entries.map((entry) => [entry.uuid, entry]))
   }
 
@@ -69,12 +69,12 @@ export class WithheldDevices {
    * Stores the newest finding about a device, and adds `processes` to those already recorded. Devices beyond the limit are not added.
    * @returns true if the device is newly withheld or the reason has changed.
    */
-  withhold({ uuid, reason, detail }: Finding, processes: readonly ProcessIdentity[]): boolean {
+  withhold({ uuid, reason, detail }: DeviceFinding, processes: readonly ProcessIdentity[]): boolean {
     const before = this.entries.get(uuid)
     if (before === undefined && this.entries.size >= ENTRIES_MAX) return false
     const all = new Map([...(before?.processes ?? []), ...processes].map((one) => [one.pid, one]))
-    const isUpdate = before?.reason !== reason || before.detail !== detail
-    if (!isUpdate && all.size === before.processes.length) return false
+    const isNew = before?.reason !== reason || before.detail !== detail
+    if (!isNew && all.size === before.processes.length) return false
     this.entries.set(uuid, {
       uuid,
       reason,

@@ -23,7 +23,7 @@ interface AbsencesInit {
   readonly self: NodeId
 }
 
-export class Absences {
+export class SuspendDetector {
   private readonly init: AbsencesInit
   private polledAt: BootMs
   private last: { readonly ms: number; readonly endedAt: BootMs } | undefined

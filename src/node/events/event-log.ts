@@ -250,7 +250,7 @@ const THERE = ['member:alive', 'member:renewed']
 const GONE = ['member:suspect', 'member:dead', 'member:left']
 
 /** Looks up when a machine was last seen, from the event log, because membership loses that on restart. Reads the log on first use. */
-export function seenBefore(events: Pick<EventLog, 'query'>): (node: string) => number | undefined {
+export function createLastSeenLookup(events: Pick<EventLog, 'query'>): (node: string) => number | undefined {
   let times: ReadonlyMap<string, number> | undefined
   return (node) => {
     times ??= lastSeenIn(

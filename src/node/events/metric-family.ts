@@ -9,7 +9,7 @@ export interface Sample {
 }
 
 /** All series with one metric name. Each must have a distinct set of labels. */
-export interface Family {
+export interface MetricFamily {
   readonly name: string
   readonly type: 'gauge' | 'counter' | 'histogram'
   /** The metric's one-sentence HELP text. */
@@ -18,7 +18,7 @@ export interface Family {
 }
 export type Outcomes = ReadonlyMap<string, Readonly<Record<string, number>>>
 
-export const byOutcome = (label: string, all: Outcomes = new Map()): readonly Sample[] =>
+export const samplesByOutcome = (label: string, all: Outcomes = new Map()): readonly Sample[] =>
   [...all].flatMap(([name, counts]) =>
     Object.entries(counts).map(([outcome, value]) => ({ labels: { [label]: name, outcome }, value })),
   )

@@ -5,7 +5,7 @@ import { sizeOfRanges } from '../../base/values/index.ts'
 import {
   commandOf,
   isFinal,
-  notCompleted,
+  listIncompleteIndices,
   ranMsOf,
   type TaskChange,
   type TaskRecord,
@@ -39,7 +39,7 @@ export function taskFacts(record: TaskRecord, { state, atUnixMs }: TaskChange): 
   const name = record.name ?? nameOfWork(work)
   const { array } = record
   if (array !== undefined) {
-    const counts = { members: sizeOfRanges(array.indices), incomplete: notCompleted(array).length }
+    const counts = { members: sizeOfRanges(array.indices), incomplete: listIncompleteIndices(array).length }
     return { name, ranMs: Math.max(0, Math.round(atUnixMs - record.createdUnixMs)), ...counts, causedBy }
   }
   const ranMs = outcome?.ranMs ?? ranMsOf(runs, atUnixMs)

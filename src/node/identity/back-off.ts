@@ -24,7 +24,7 @@ export const systemBackOff = (onWait?: BackOff['onWait']): BackOff => ({
 })
 
 /** Returns error details with `retryAfterMs` for a 429 or 503 response, and no details for any other. */
-export function laterDetails(
+export function parseRetryAfterDetails(
   { statusCode, headers }: Pick<IncomingMessage, 'statusCode' | 'headers'>,
   nowUnixMs: number,
 ): ErrorDetails {

@@ -130,7 +130,7 @@ export function verifyCredential(
 }
 
 /** When the holder's membership expires; `undefined` if the invite set no limit. */
-export function endOfCredential({ notBeforeUnixMs, notAfterUnixMs }: Credential): UnixMs | undefined {
+export function credentialExpiryOf({ notBeforeUnixMs, notAfterUnixMs }: Credential): UnixMs | undefined {
   const isUsual = notAfterUnixMs - notBeforeUnixMs > LIMITS.credentialValidityMs
   return isUsual ? undefined : unixMs(notAfterUnixMs)
 }

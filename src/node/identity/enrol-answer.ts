@@ -78,7 +78,7 @@ export function createEnrolAnswer(init: {
   }
 }
 
-export interface Enrolled {
+export interface VerifiedEnrolment {
   readonly rootPublicKey: Uint8Array
   readonly credential: Credential
   readonly signedCredential: SignedCredential
@@ -95,7 +95,7 @@ export function verifyEnrolAnswer(
   request: EnrolRequest,
   answer: EnrolAnswer,
   context: { readonly url: string; readonly nowUnixMs: number },
-): Enrolled {
+): VerifiedEnrolment {
   const { rootPublicKey } = answer
   if (!sameBytes(rootFingerprintOf(rootPublicKey), invite.rootFingerprint)) {
     throw new CodedError('enrol.wrong_root', { url: context.url })

@@ -9,9 +9,9 @@ import { isIP, type Socket } from 'node:net'
 import { z } from 'zod'
 import { CodedError, type ErrorDetails, LIMITS, SystemClock } from '../../base/index.ts'
 import { type EnrolAnswer, type EnrolRequest, errorBodySchema, ROUTES } from '../../contract/index.ts'
-import { connectThrough, type Route as ProxyRoute, routesTo } from '../../net/proxy/index.ts'
+import { connectThroughProxy, type Route as ProxyRoute, routesTo } from '../../net/proxy/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
-import { laterDetails } from './back-off.ts'
+import { parseRetryAfterDetails } from './back-off.ts'
 
 interface Route<Asked extends z.ZodType, Answer extends z.ZodType> {
   readonly method: string
@@ -31,7 +31,7 @@ const ENROL_BOUNDS: Bounds = {
 }
 
 /** The URL of a façade and the proxy, if any, through which to reach it. */
-export interface Target {
+export interface FacadeTarget {
   readonly url: string
   readonly proxy: ProxyRoute
 }
@@ -39,19 +39,19 @@ export interface Target {
 const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, '')
 
 /** The routes to a façade (direct or proxied), the most promising first. */
-export const targetsAt = (url: string, proxy: ProxyRoute): readonly Target[] =>
+export const listFacadeTargets = (url: string, proxy: ProxyRoute): readonly FacadeTarget[] =>
   routesTo(hostOf(new URL(url)), proxy).map((route) => ({ url, proxy: route }))
 
 /** @throws as `postToMesh` */
 export const postEnrolRequest = (
-  target: Target,
+  target: FacadeTarget,
   request: EnrolRequest,
   signal: AbortSignal,
 ): Promise<EnrolAnswer> => postToMesh(target, ROUTES.enrol, request, signal, ENROL_BOUNDS)
 
 /** @throws CodedError the server's refusal, `enrol.unreachable` (with `reason`), `operation.cancelled`. */
 export async function postToMesh<Asked extends z.ZodType, Answer extends z.ZodType>(
-  { url, proxy }: Target,
+  { url, proxy }: FacadeTarget,
   route: Route<Asked, Answer>,
   request: z.output<Asked>,
   signal: AbortSignal,
@@ -70,7 +70,7 @@ export async function postToMesh<Asked extends z.ZodType, Answer extends z.ZodTy
     const body = parseJson(bytes.toString())
     const answer = status >= 200 && status < 300 ? route.answer.safeParse(body) : undefined
     if (answer?.success === true) return answer.data
-    const later = laterDetails(response, new SystemClock().wall())
+    const later = parseRetryAfterDetails(response, new SystemClock().wall())
     throw (
       refusalOf(body, later) ??
       unreachable(url, `another program than populi answered (HTTP status ${status})`, later)
@@ -93,7 +93,7 @@ async function send(
 ): Promise<IncomingMessage> {
   const isSecure = url.protocol === 'https:'
   const [host, port] = [hostOf(url), Number(url.port || (isSecure ? 443 : 80))]
-  const socket = proxy === undefined ? undefined : await connectThrough(proxy, { host, port }, signal)
+  const socket = proxy === undefined ? undefined : await connectThroughProxy(proxy, { host, port }, signal)
   const secured = (plain: Socket): Socket =>
     process
       .getBuiltinModule('node:tls')

@@ -16,10 +16,10 @@ import {
   type PeerId,
   type ScopeId,
 } from '../../base/index.ts'
-import { momentText } from '../../base/values/index.ts'
+import { formatLocalTime } from '../../base/values/index.ts'
 import {
   type Credential,
-  endOfCredential,
+  credentialExpiryOf,
   readCredential,
   type SignedCredential,
   signedCredentialSchema,
@@ -67,9 +67,9 @@ export async function loadIdentity(dataDir: string, nowUnixMs: number): Promise<
   if (bytes === undefined) throw new CodedError('store.absent', { path: dataDir })
   const { rootPublicKey, credential: signedCredential, roster } = readBody(path, bytes)
   const scopeId = scopeIdOfRoot(rootPublicKey)
-  const end = endOfCredential(readCredential(rootPublicKey, scopeId, signedCredential))
+  const end = credentialExpiryOf(readCredential(rootPublicKey, scopeId, signedCredential))
   if (end !== undefined && end <= nowUnixMs)
-    throw new CodedError('node.ended', { path: dataDir, end: momentText(end) })
+    throw new CodedError('node.ended', { path: dataDir, end: formatLocalTime(end) })
   const credential = verifyCredential(rootPublicKey, scopeId, signedCredential, nowUnixMs)
 
   const keyPath = nodeKeyPath(dataDir)

@@ -6,7 +6,7 @@
 export { systemBackOff, withBackOff } from './back-off.ts'
 export {
   type Credential,
-  endOfCredential,
+  credentialExpiryOf,
   issueCredential,
   readCredential,
   roleOfCredential,
@@ -14,11 +14,11 @@ export {
   verifyCredential,
 } from './credential.ts'
 export { createEnrolAnswer, type RosterPeer } from './enrol-answer.ts'
-export { postToMesh, type Target, targetsAt } from './enrol-client.ts'
+export { type FacadeTarget, listFacadeTargets, postToMesh } from './enrol-client.ts'
 export { verifyEnrolRequest } from './enrol-request.ts'
 export { type Identity, loadIdentity, refuseIfEnrolled } from './identity-file.ts'
-export { initScope, nodeIdOfHost, type Prepare } from './init-scope.ts'
-export { createInvite, type InviteRecord, parseInvite, type Traits, traitsSchema } from './invite.ts'
+export { initScope, nodeIdOfHost, type PrepareStores } from './init-scope.ts'
+export { createInvite, type InviteRecord, type MachineTraits, parseInvite, traitsSchema } from './invite.ts'
 export { joinScope } from './join-scope.ts'
 export { nodeKeyPath, rootKeyPath } from './key-file.ts'
 export {
@@ -29,7 +29,7 @@ export {
   readMembership,
 } from './own-membership.ts'
 export { createPrivateFile, ensurePrivateFolder, syncFolder } from './private-file.ts'
-export { orderKeysOf, type RecordSigner, recordSigner } from './record-signer.ts'
+export { createOrderSigner, type RecordSigner, recordSigner } from './record-signer.ts'
 export { ResultKey } from './result-key.ts'
 export { RootKeyRequest, sealRootKey } from './sealed-root-key.ts'
 export { SigningKey } from './signing-key.ts'

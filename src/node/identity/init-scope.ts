@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { CodedError, type NodeId, nodeId } from '../../base/index.ts'
-import { Refused, valueFrom, wordKind } from '../../base/values/index.ts'
+import { parseValueOrThrow, Refused, wordKind } from '../../base/values/index.ts'
 import { issueCredential, verifyCredential } from './credential.ts'
 import { commitIdentity, type Identity, refuseIfEnrolled } from './identity-file.ts'
 import { loadOrCreateKey, nodeKeyPath, rootKeyPath } from './key-file.ts'
@@ -12,7 +12,7 @@ import { peerIdOfPublicKey } from './signing-key.ts'
  * Initialises the stores for the identity that is about to be committed. Overwrites the leftovers of an interrupted attempt, which is
  * safe because the folder belongs to no scope until the commit.
  */
-export type Prepare = (identity: Identity) => Promise<void>
+export type PrepareStores = (identity: Identity) => Promise<void>
 
 /**
  * Founds a scope with this machine as its first member. After a crash `init` can be run again in the same folder: it
@@ -25,7 +25,7 @@ export async function initScope(options: {
   /** Default: from the host name. */
   readonly nodeId?: string | undefined
   readonly nowUnixMs: number
-  readonly prepare: Prepare
+  readonly prepare: PrepareStores
 }): Promise<Identity> {
   const { dataDir, nowUnixMs } = options
   const name = chooseNodeId(options.nodeId)
@@ -58,7 +58,7 @@ export async function initScope(options: {
 
 /** @throws CodedError `input.invalid` for a name that cannot be a node id. */
 export function chooseNodeId(wanted: string | undefined): NodeId {
-  return wanted === undefined ? nodeIdOfHost(hostname()) : valueFrom(NEW_NODE_ID, 'node id', wanted)
+  return wanted === undefined ? nodeIdOfHost(hostname()) : parseValueOrThrow(NEW_NODE_ID, 'node id', wanted)
 }
 
 const NEW_NODE_ID = wordKind('1 to 63 lower-case letters, digits and inner hyphens', (text) => {

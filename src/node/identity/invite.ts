@@ -27,8 +27,8 @@ import {
 } from '../../base/index.ts'
 import {
   INVITE_CHECKSUM_BYTES as CHECKSUM_BYTES,
+  findInvitesInText,
   fromBase64url,
-  invitesIn,
   INVITE_LENGTH_BYTES as LENGTH_BYTES,
   toBase64url,
 } from '../../contract/index.ts'
@@ -40,7 +40,7 @@ export const traitsSchema = z.object({
   /** `legacy` is not copied: the replacement for a machine that is being phased out is not legacy itself. */
   fleetRole: z.enum(['production', 'workstation']).optional().catch(undefined),
 })
-export type Traits = z.output<typeof traitsSchema>
+export type MachineTraits = z.output<typeof traitsSchema>
 
 const PREFIX = /^populi(\d{1,4})\./
 /** Format 1 is for a mesh with a root key, format 2 for a mesh in which each machine admits others with its own key. */
@@ -57,7 +57,7 @@ export interface Invite {
   readonly rootFingerprint: Uint8Array
   /** The public key of the admitting machine. Absent if the root key is used instead. */
   readonly hostKey?: Uint8Array
-  readonly traits?: Traits
+  readonly traits?: MachineTraits
   readonly inviteId: InviteId
   /** 32 bytes, the same as in the authority's record. */
   readonly derivedKey: Uint8Array
@@ -105,7 +105,7 @@ export function createInvite(init: {
   /** See `Invite`. */
   readonly hostKey?: Uint8Array | undefined
   /** Only together with `hostKey`. */
-  readonly traits?: Traits | undefined
+  readonly traits?: MachineTraits | undefined
   readonly urls: readonly string[]
   readonly ttlMs: number
   readonly nowUnixMs: number
@@ -173,7 +173,7 @@ function firstContent(text: string): Content {
   if (text.length > LIMITS.inviteTextCharsMax)
     throw malformed(`it has ${text.length} characters, but the limit is ${LIMITS.inviteTextCharsMax}`)
   let failure = malformed('it does not contain "populi2."')
-  for (const found of invitesIn(text))
+  for (const found of findInvitesInText(text))
     try {
       return unpack(found.text)
     } catch (thrown) {

@@ -5,14 +5,14 @@ import {
   LIMITS,
   type NodeId,
   nodeId,
-  trySideBySide,
+  raceStaggered,
 } from '../../base/index.ts'
 import { type BackOff, retryAfterOf, systemBackOff, withBackOff } from './back-off.ts'
-import { type Enrolled, verifyEnrolAnswer } from './enrol-answer.ts'
-import { postEnrolRequest, type Target, targetsAt } from './enrol-client.ts'
+import { type VerifiedEnrolment, verifyEnrolAnswer } from './enrol-answer.ts'
+import { type FacadeTarget, listFacadeTargets, postEnrolRequest } from './enrol-client.ts'
 import { createEnrolRequest } from './enrol-request.ts'
 import { commitIdentity, type Identity, refuseIfEnrolled } from './identity-file.ts'
-import { chooseNodeId, type Prepare } from './init-scope.ts'
+import { chooseNodeId, type PrepareStores } from './init-scope.ts'
 import { parseInvite } from './invite.ts'
 import { loadKey, loadOrCreateKey, nodeKeyPath, rootKeyPath } from './key-file.ts'
 import { ensurePrivateFolder } from './private-file.ts'
@@ -37,7 +37,7 @@ export async function joinScope(options: {
   readonly signal?: AbortSignal | undefined
   /** The retry back-off while the mesh is unavailable. */
   readonly backOff?: BackOff
-  readonly prepare: Prepare
+  readonly prepare: PrepareStores
   /** The URL of a SOCKS5 proxy. */
   readonly proxy?: string | undefined
   /** Called when the mesh has answered through the proxy. */
@@ -51,9 +51,9 @@ export async function joinScope(options: {
   await refuseIfInitUnfinished(dataDir)
 
   const key = await loadOrCreateKey(nodeKeyPath(dataDir))
-  const enrolAs = (name: NodeId): Promise<Enrolled> => {
+  const enrolAs = (name: NodeId): Promise<VerifiedEnrolment> => {
     const request = createEnrolRequest(invite, key, { nodeId: name, addresses: options.addresses })
-    const attempt = async (target: Target, signal: AbortSignal): Promise<Enrolled> => {
+    const attempt = async (target: FacadeTarget, signal: AbortSignal): Promise<VerifiedEnrolment> => {
       const answer = await postEnrolRequest(target, request, signal)
       const verified = verifyEnrolAnswer(invite, request, answer, {
         url: target.url,
@@ -62,7 +62,7 @@ export async function joinScope(options: {
       if (target.proxy !== undefined) options.onProxied?.()
       return verified
     }
-    const targets = invite.urls.flatMap((url) => targetsAt(url, options.proxy))
+    const targets = invite.urls.flatMap((url) => listFacadeTargets(url, options.proxy))
     const { backOff = systemBackOff(), signal } = options
     return withBackOff(() => tryEachUrl(targets, attempt, signal), backOff, signal)
   }
@@ -119,12 +119,12 @@ async function withFreeName<Result>(name: NodeId, join: (name: NodeId) => Promis
  * @throws CodedError `operation.cancelled`, or as above; `enrol.unreachable` when no address answered.
  */
 export async function tryEachUrl<Result>(
-  targets: readonly Target[],
-  attempt: (target: Target, signal: AbortSignal) => Promise<Result>,
+  targets: readonly FacadeTarget[],
+  attempt: (target: FacadeTarget, signal: AbortSignal) => Promise<Result>,
   signal: AbortSignal | undefined,
 ): Promise<Result> {
   try {
-    return await trySideBySide(targets, attempt, signal)
+    return await raceStaggered(targets, attempt, signal)
   } catch (thrown) {
     if (!(thrown instanceof AggregateError)) throw thrown
     throw mostHelpful(thrown.errors, [...new Set(targets.map(({ url }) => url))], signal)

@@ -38,7 +38,7 @@ export async function loadOrCreateKey(path: string): Promise<SigningKey> {
  * Stores the root key that another voter sent, or deletes it. An existing file stays: it can only hold the same key.
  * @throws CodedError `store.write_failed`
  */
-export async function keepRootKey(dataDir: string, rootKey: SigningKey | undefined): Promise<void> {
+export async function storeOrDeleteRootKey(dataDir: string, rootKey: SigningKey | undefined): Promise<void> {
   if (rootKey === undefined) await removePrivateFile(rootKeyPath(dataDir))
   else await createPrivateFile(rootKeyPath(dataDir), rootKey.exportSeed())
 }

@@ -10,8 +10,8 @@ import {
   SystemClock,
   type UnixMs,
 } from '../../base/index.ts'
-import { endOfCredential, roleOfCredential } from './credential.ts'
-import { postEnrolRequest, type Target, targetsAt } from './enrol-client.ts'
+import { credentialExpiryOf, roleOfCredential } from './credential.ts'
+import { type FacadeTarget, listFacadeTargets, postEnrolRequest } from './enrol-client.ts'
 import { createEnrolRequest } from './enrol-request.ts'
 import { type Identity, loadIdentity } from './identity-file.ts'
 import { type Invite, parseInvite } from './invite.ts'
@@ -33,7 +33,7 @@ export function describeMembership(
   { nodeId, scopeId, peerId, credential }: Identity,
   dataDir: string,
 ): OwnMembership {
-  const untilUnixMs = endOfCredential(credential)
+  const untilUnixMs = credentialExpiryOf(credential)
   const role = roleOfCredential(credential)
   return { nodeId, scopeId, peerId, role, ...(untilUnixMs && { untilUnixMs }), dataDir }
 }
@@ -84,7 +84,7 @@ async function isExpelled(
   const withoutSecret = { ...invite, derivedKey: new Uint8Array(invite.derivedKey.length) }
   const request = createEnrolRequest(withoutSecret, key, { nodeId, addresses: [] })
   const others = new AbortController()
-  const ask = (target: Target): Promise<boolean> =>
+  const ask = (target: FacadeTarget): Promise<boolean> =>
     postEnrolRequest(target, request, others.signal).then(
       () => false,
       (thrown: unknown) => {
@@ -93,7 +93,7 @@ async function isExpelled(
       },
     )
   // An enrolled node must be able to start while the inviting machine is offline.
-  return Promise.any(invite.urls.flatMap((url) => targetsAt(url, proxy)).map(ask))
+  return Promise.any(invite.urls.flatMap((url) => listFacadeTargets(url, proxy)).map(ask))
     .catch(() => false)
     .finally(() => others.abort())
 }

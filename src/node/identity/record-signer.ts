@@ -10,7 +10,7 @@ export interface RecordSigner {
 
 export const recordSigner = (key: SigningKey): RecordSigner => signerFor(key, 'node-record')
 
-export const orderKeysOf = (
+export const createOrderSigner = (
   key: SigningKey,
   purpose: 'admin-order' | 'schedule' = 'admin-order',
 ): RecordSigner => signerFor(key, purpose)

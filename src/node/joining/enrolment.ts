@@ -26,9 +26,9 @@ import {
   type Identity,
   type InviteRecord,
   issueCredential,
+  type MachineTraits,
   type SignedCredential,
   type SigningKey,
-  type Traits,
   verifyEnrolRequest,
 } from '../identity/index.ts'
 import type { AddressTable } from '../members/address-table.ts'
@@ -98,7 +98,11 @@ export class Enrolment {
     }
   }
 
-  private async create(ttlMs: number, admits: InviteRecord['admits'], traits?: Traits): Promise<InviteView> {
+  private async create(
+    ttlMs: number,
+    admits: InviteRecord['admits'],
+    traits?: MachineTraits,
+  ): Promise<InviteView> {
     const { identity, clock, authority, authorityNow, expulsions, logger } = this.init
     const nowUnixMs = clock.wall()
     const { text, urls, record } = createInvite({

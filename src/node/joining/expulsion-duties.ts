@@ -13,7 +13,7 @@ import {
   toCodedError,
   type UnixMs,
 } from '../../base/index.ts'
-import { type MetaStore, savedItems } from '../../store/index.ts'
+import { loadSavedItems, type MetaStore } from '../../store/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 
 const COMMIT_DEADLINE_MS = 5000
@@ -52,8 +52,8 @@ export class ExpulsionDuties {
   constructor(init: ExpulsionDutiesInit) {
     this.init = init
     const schema = z.string().max(LIMITS.idBytesMax)
-    this.ended = new Set(savedItems(init.meta, KEY, schema, 'ended invite', init.logger))
-    this.made = new Set(savedItems(init.meta, KEY_OF_MADE, schema, 'made invite', init.logger))
+    this.ended = new Set(loadSavedItems(init.meta, KEY, schema, 'ended invite', init.logger))
+    this.made = new Set(loadSavedItems(init.meta, KEY_OF_MADE, schema, 'made invite', init.logger))
   }
 
   /** Records an invite that this node is about to create. No other node can answer it (ADR 0048). */

@@ -3,19 +3,25 @@ import { randomBytes } from 'node:crypto'
 import { CodedError, LIMITS, SystemClock, silentLogger } from '../../base/index.ts'
 import type { SettingsOwner } from '../../base/values/index.ts'
 import { ROUTES } from '../../contract/index.ts'
-import { searchFor } from '../../mdns/index.ts'
-import { readWords, SCALAR_BYTES, SESSION_BYTES, TypedWords, type Words } from '../../words/index.ts'
+import { browseMdnsService } from '../../mdns/index.ts'
+import {
+  readWords,
+  SCALAR_BYTES,
+  SESSION_BYTES,
+  WordExchangeInitiator,
+  type Words,
+} from '../../words/index.ts'
 import { type ConfigFlags, loadConfig } from '../config/index.ts'
 import {
+  type FacadeTarget,
+  listFacadeTargets,
   postToMesh,
   refuseIfEnrolled,
   systemBackOff,
-  type Target,
-  targetsAt,
   withBackOff,
 } from '../identity/index.ts'
 import { openInvite } from './sealed-invite.ts'
-import { ownAddresses, SERVICE_TYPE, urlAt } from './words-places.ts'
+import { ownAddresses, parseJoinAddress, SERVICE_TYPE } from './words-places.ts'
 
 const BOUNDS = {
   attemptMsMax: LIMITS.wordsAttemptMsMax,
@@ -37,14 +43,14 @@ interface WordsOptions {
 }
 
 /** @throws CodedError `store.exists`, `input.invalid`, `enrol.words_wrong`, `enrol.words_void`, `enrol.words_unanswered`, `enrol.rate_limited` */
-export async function inviteForWords(
+export async function exchangeWordsForInvite(
   { dataDir, isMember, words: typed, at, settings: flags = {} }: WordsOptions,
   features: readonly SettingsOwner[] = [],
 ): Promise<string> {
   const words = readWords(typed)
   if (!isMember) await refuseIfEnrolled(dataDir, new SystemClock().wall())
   if (at === undefined) return inviteFromNetwork(words, ownAddresses())
-  const url = urlAt(at)
+  const url = parseJoinAddress(at)
   if (url === undefined)
     throw new CodedError('input.invalid', {
       field: '--at',
@@ -53,7 +59,10 @@ export async function inviteForWords(
     })
   const failures: unknown[] = []
   // One route at a time, because each exchange counts as a guess.
-  for (const target of targetsAt(url, loadConfig({ dataDir, env: process.env, flags, features }).proxy)) {
+  for (const target of listFacadeTargets(
+    url,
+    loadConfig({ dataDir, env: process.env, flags, features }).proxy,
+  )) {
     try {
       return await inviteFrom(target, words, new AbortController().signal)
     } catch (thrown) {
@@ -68,8 +77,8 @@ export async function inviteForWords(
  * Runs the key exchange with one machine. This side sends its proof first, so an impostor can test one guess of the words, but cannot
  * forge an invite that this side accepts.
  */
-async function inviteFrom(target: Target, words: Words, signal: AbortSignal): Promise<string> {
-  const typed = new TypedWords(words, {
+async function inviteFrom(target: FacadeTarget, words: Words, signal: AbortSignal): Promise<string> {
+  const typed = new WordExchangeInitiator(words, {
     session: randomBytes(SESSION_BYTES),
     scalar: randomBytes(SCALAR_BYTES),
   })
@@ -101,7 +110,7 @@ async function inviteFromNetwork(words: Words, addresses: readonly string[]): Pr
   const settle = (): void => {
     if (isOver && failures.length === tried.size) reject(bestOf(failures))
   }
-  const stop = await searchFor(
+  const stop = await browseMdnsService(
     SERVICE_TYPE,
     addresses,
     ({ address, port }) => {

@@ -17,7 +17,7 @@ import {
 import { knowsFeature, type MemberView } from '../../membership/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import { credentialOf } from '../data-dir/folder.ts'
-import { createInvite, endOfCredential, type Identity, issueCredential } from '../identity/index.ts'
+import { createInvite, credentialExpiryOf, type Identity, issueCredential } from '../identity/index.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 
 const COMMIT_DEADLINE_MS = 5000
@@ -56,7 +56,7 @@ export async function releaseNodeId(
   const other = unusedNodeId(wanted, registry)
   // The later of a peer's credentials wins, so date the new credential after the old one even if the issuers' clocks differ.
   const nowUnixMs = Math.max(clock.wall(), notBeforeUnixMs + LIMITS.credentialClockSkewMs + 1)
-  const end = endOfCredential(credential)
+  const end = credentialExpiryOf(credential)
   const forMs = end && end - nowUnixMs
   const signed = issueCredential(by, { peerId, nodeId: other, roles, nowUnixMs, forMs })
   await admitAgain({ ...holder, ...signed, nodeId: other }, init)

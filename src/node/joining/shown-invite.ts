@@ -17,15 +17,15 @@ import {
 } from '../../base/index.ts'
 import type { WordsAnswer, WordsConfirmation, WordsInvite, WordsOpening } from '../../contract/index.ts'
 import type { WordsHandler } from '../../http/index.ts'
-import type { answerSearches } from '../../mdns/index.ts'
-import { randomWords, SCALAR_BYTES, ShownWords } from '../../words/index.ts'
+import type { answerMdnsQueries } from '../../mdns/index.ts'
+import { randomWords, SCALAR_BYTES, WordExchangeResponder } from '../../words/index.ts'
 import type { WordsRequest, WordsView } from '../control/views/words-view.ts'
 import { parseInvite } from '../identity/index.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { ExpulsionDuties } from './expulsion-duties.ts'
 import { sealInvite } from './sealed-invite.ts'
-import { addressesIn, placesIn, SERVICE_TYPE } from './words-places.ts'
+import { formatJoinAddresses, listMdnsEndpoints, SERVICE_TYPE } from './words-places.ts'
 
 /** The longest that the node keeps answering discovery queries after the words become invalid. */
 const POLL_MS = 1000
@@ -38,13 +38,13 @@ interface ShownInviteInit {
   readonly urls: () => readonly string[]
   /** The state of an invite that this node created. @throws CodedError `enrol.invite_malformed` */
   readonly inviteState: (invite: string) => InviteState
-  readonly answerSearches: typeof answerSearches
+  readonly answerSearches: typeof answerMdnsQueries
   readonly logger: Logger
 }
 
 interface Shown {
   readonly invite: string
-  readonly words: ShownWords
+  readonly words: WordExchangeResponder
   readonly until: BootMs
   readonly untilUnixMs: UnixMs
   /** How often the words of this invite were replaced. */
@@ -67,7 +67,7 @@ export class ShownInvite implements WordsHandler {
     const { expiresUnixMs } = inviteState(invite)
     const none = { words: undefined, joined: undefined, expiresUnixMs, addresses: [] }
     if (isNew) {
-      if (addressesIn(urls()).length === 0) return { ...none, ended: 'unreachable' }
+      if (formatJoinAddresses(urls()).length === 0) return { ...none, ended: 'unreachable' }
       const validMs = Math.min(LIMITS.wordsValidMs, expiresUnixMs - clock.wall())
       const [until, untilUnixMs] = [bootMs(clock.now() + validMs), unixMs(clock.wall() + validMs)]
       await this.open({ invite, until, untilUnixMs, replaced: 0 })
@@ -106,10 +106,13 @@ export class ShownInvite implements WordsHandler {
   private async open(about: Omit<Shown, 'words'>): Promise<Shown> {
     const { urls, answerSearches, scheduler, logger } = this.init
     this.beSilent()
-    const shown = { ...about, words: new ShownWords(randomWords((below) => randomInt(below))) }
+    const shown = { ...about, words: new WordExchangeResponder(randomWords((below) => randomInt(below))) }
     this.shown = shown
     const name = randomBytes(NAME_BYTES).toString('hex')
-    const stopAnswers = await answerSearches({ type: SERVICE_TYPE, name, places: placesIn(urls()) }, logger)
+    const stopAnswers = await answerSearches(
+      { type: SERVICE_TYPE, name, places: listMdnsEndpoints(urls()) },
+      logger,
+    )
     if (this.shown !== shown) {
       stopAnswers()
       return shown
@@ -132,7 +135,7 @@ export class ShownInvite implements WordsHandler {
       ended,
       joined: this.init.inviteState(shown.invite).usedBy,
       expiresUnixMs: shown.untilUnixMs,
-      addresses: addressesIn(this.init.urls()),
+      addresses: formatJoinAddresses(this.init.urls()),
     }
   }
 
@@ -167,7 +170,7 @@ interface InviteState {
 }
 
 /** The state of an invite that this node created. @throws CodedError `enrol.invite_malformed` */
-export function adminStateOf(invite: string, { self, machine, registry, expulsions }: Known): InviteState {
+export function readInviteState(invite: string, { self, machine, registry, expulsions }: Known): InviteState {
   const { inviteId, expiresUnixMs } = parseInvite(invite)
   // An invite that has not been replicated to this follower yet counts as unused.
   const peer = machine.invite(inviteId)?.usedBy

@@ -1,7 +1,7 @@
 /** Address helpers for joining by three words, used by both the inviting and the joining machine. */
 import { isIPv4, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import type { Place } from '../../mdns/index.ts'
+import type { MdnsEndpoint } from '../../mdns/index.ts'
 import { SETTINGS } from '../config/index.ts'
 
 /** The DNS-SD service type (RFC 6763) that a machine searches for when it joins by three words. */
@@ -11,7 +11,7 @@ const LOOPBACK = /^(127\.|localhost$|\[::1\]$)/
 const USUAL_PORT = String(SETTINGS.facadePort.default)
 
 /** Formats URLs as values for `--at`, omitting loopback URLs. */
-export const addressesIn = (urls: readonly string[]): readonly string[] =>
+export const formatJoinAddresses = (urls: readonly string[]): readonly string[] =>
   urls
     .map((url) => new URL(url))
     .filter(({ hostname }) => !LOOPBACK.test(hostname))
@@ -21,7 +21,7 @@ export const addressesIn = (urls: readonly string[]): readonly string[] =>
     })
 
 /** Parses `192.168.1.5`, `nas.lan:9847` or a full URL into an origin. Returns `undefined` for anything else. */
-export function urlAt(typed: string): string | undefined {
+export function parseJoinAddress(typed: string): string | undefined {
   const text = isIPv6(typed.trim()) ? `[${typed.trim()}]` : typed.trim()
   const isUrl = /^https?:\/\//i.test(text)
   const url = URL.parse(isUrl ? text : `http://${text}`)
@@ -31,7 +31,7 @@ export function urlAt(typed: string): string | undefined {
 }
 
 /** The address and port of each URL that can be advertised with multicast DNS. */
-export function placesIn(urls: readonly string[]): readonly Place[] {
+export function listMdnsEndpoints(urls: readonly string[]): readonly MdnsEndpoint[] {
   const own = ownAddresses()
   return urls
     .map((url) => new URL(url))

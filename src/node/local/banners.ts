@@ -4,7 +4,7 @@
  * error and reason registries, which other commands use too.
  */
 import { CodedError, REASONS, type Reason } from '../../base/index.ts'
-import { durationText } from '../../base/values/index.ts'
+import { formatDuration } from '../../base/values/index.ts'
 import type { GpuView } from '../control/views/gpu-view.ts'
 import type { BannerView, NodeView, StatusView } from '../control/views/node-view.ts'
 import type { OrderView } from '../control/views/order-view.ts'
@@ -23,7 +23,7 @@ interface MeshFacts {
 
 type About = Pick<BannerView, 'node' | 'subject'>
 
-export function bannersOf(facts: MeshFacts): readonly BannerView[] {
+export function listProblemBanners(facts: MeshFacts): readonly BannerView[] {
   const { now, status, machines, orders } = facts
   const warnings = (status.warnings ?? []).map((fault) => {
     return { code: 'warning', node: undefined, subject: undefined, fault, remedy: undefined }
@@ -63,9 +63,9 @@ function leaderBanner({ authority }: MeshFacts['status'], machines: readonly Mes
   const { voters } = authority
   const missing = voters.filter((name) => !machines.some((one) => one.nodeId === name && isThere(one)))
   if (missing.length === 0 || 2 * missing.length < voters.length)
-    return problemOf(new CodedError('authority.no_leader'))
+    return errorToBanner(new CodedError('authority.no_leader'))
   const details = { missing: missing.join(' and '), count: voters.length }
-  return problemOf(new CodedError('authority.voters_missing', details))
+  return errorToBanner(new CodedError('authority.voters_missing', details))
 }
 
 /** One banner for each faulty GPU. Use by the machine's owner is not a fault. */
@@ -89,7 +89,7 @@ function orderBanners({ nodeId: node, orders }: MeshMachineView): readonly Banne
       ? (['problem.maintenance'] as const)
       : []),
   ]
-  return codes.map((code) => ({ ...problemOf(new CodedError(code, { node })), node }))
+  return codes.map((code) => ({ ...errorToBanner(new CodedError(code, { node })), node }))
 }
 
 /** Reports only small programs that hold a GPU, which are often forgotten daemons. A game or a training run is deliberate. */
@@ -97,7 +97,7 @@ function blockedGpuBanners({ nodeId: node, gpus }: MeshMachineView): readonly Ba
   return gpus.flatMap(({ name: subject, heldBy = '', isHolderSmall }) => {
     const [, pid, program = 'without a name'] = /^(\d+)(?: (.+))?$/.exec(heldBy) ?? []
     if (isHolderSmall !== true || pid === undefined) return []
-    return { ...problemOf(new CodedError('problem.gpu_blocked', { node, pid, program })), node, subject }
+    return { ...errorToBanner(new CodedError('problem.gpu_blocked', { node, pid, program })), node, subject }
   })
 }
 
@@ -120,19 +120,19 @@ function linkBanners({ nodeId: node, link }: MeshMachineView, travels: boolean):
 function clockBanners({ nodeId: node, clockAheadMs = 0 }: MeshMachineView): readonly BannerView[] {
   const seconds = Math.round(Math.abs(clockAheadMs) / 1000)
   if (seconds === 0) return []
-  const clocks = `${node} is ${durationText(seconds * 1000)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`
-  return [problemOf(new CodedError('clock.apart', { clocks }))]
+  const clocks = `${node} is ${formatDuration(seconds * 1000)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`
+  return [errorToBanner(new CodedError('clock.apart', { clocks }))]
 }
 
 /** No banner for a clock that is marked unreliable by configuration or because of WSL2. */
 function bootClockBanners({ nodeId: node, unreliableClock }: MeshMachineView): readonly BannerView[] {
   if (unreliableClock !== 'behind' && unreliableClock !== 'ahead') return []
   const fault = unreliableClock === 'behind' ? 'has stood still or runs slowly' : 'runs fast'
-  return [{ ...problemOf(new CodedError('problem.clock_unreliable', { node, fault })), node }]
+  return [{ ...errorToBanner(new CodedError('problem.clock_unreliable', { node, fault })), node }]
 }
 
 /** `node` stays unset, because the error message already names the machines concerned. */
-export function problemOf(error: CodedError): BannerView {
+export function errorToBanner(error: CodedError): BannerView {
   const { code, message, hint } = error.toShape()
   return { code, node: undefined, subject: undefined, fault: message, remedy: hint }
 }

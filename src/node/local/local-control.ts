@@ -11,8 +11,14 @@ import {
   type TaskId,
   taskId,
 } from '../../base/index.ts'
-import { nameAmong } from '../../base/values/index.ts'
-import { changeLend, type NodeConfig, offDespite, SETTINGS, type WholeConfig } from '../config/index.ts'
+import { findMatchingName } from '../../base/values/index.ts'
+import {
+  disableSettingAfterError,
+  type NodeConfig,
+  SETTINGS,
+  updateLendSetting,
+  type WholeConfig,
+} from '../config/index.ts'
 import type { Handlers } from '../control/call.ts'
 import type { CORE_CALLS } from '../control/core-calls.ts'
 import type { EventNotice, EventQuery } from '../control/views/event-view.ts'
@@ -32,47 +38,47 @@ import type {
   TaskView,
 } from '../control/views/task-view.ts'
 import type { DeviceWatches } from '../devices/device-watch.ts'
-import { gpusOfMesh, ownGpu } from '../devices/gpu-views.ts'
+import { buildLocalGpuView, gpusOfMesh } from '../devices/gpu-views.ts'
 import type { Gpus } from '../devices/gpus.ts'
 import { withheldView } from '../devices/withheld-devices.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Enrolment } from '../joining/enrolment.ts'
 import type { ShownInvite } from '../joining/shown-invite.ts'
 import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
-import { newOrder, orderView } from '../members/order-views.ts'
-import type { Expelling } from '../mesh/expelling.ts'
+import { buildOrderFromRequest, orderView } from '../members/order-views.ts'
+import type { ExpulsionCommands } from '../mesh/expelling.ts'
 import type { TaskFolders } from '../mesh/hooks.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
-import type { Networks } from '../policy/networks.ts'
+import type { AllowedNetworks } from '../policy/networks.ts'
 import type { SwitchControl } from '../policy/switch-control.ts'
 import type { Switches } from '../policy/switches.ts'
-import { membersNow } from '../submitter/array-members.ts'
+import { countArrayMembers } from '../submitter/array-members.ts'
 import { cancelAndWait } from '../submitter/cancelling.ts'
 import { explanationView, stateText } from '../submitter/explaining.ts'
-import { acceptedGroup, groupFields } from '../submitter/group-request.ts'
+import { groupFields, validateGroupRequest } from '../submitter/group-request.ts'
 import { batchFields } from '../submitter/new-task.ts'
 import { checkRequestedNode, fallbackOf } from '../submitter/placing.ts'
-import { repeatedTask } from '../submitter/repeated-task.ts'
+import { buildRetryRequest } from '../submitter/repeated-task.ts'
 import type { Submission } from '../submitter/submission.ts'
-import { dependenceOf, untilStarted } from '../submitter/task-dependence.ts'
+import { describeSubmitterDependence, untilStarted } from '../submitter/task-dependence.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
 import { readTaskLog } from '../submitter/task-log-reader.ts'
 import { gapText } from '../submitter/task-output.ts'
 import type { TaskSecrets } from '../submitter/task-secrets.ts'
 import { NO_SECRETS, withSecretsKept } from '../submitter/task-secrets.ts'
 import { taskDetailView, taskView } from '../submitter/task-views.ts'
-import { workOf } from '../submitter/task-work.ts'
+import { buildTaskWork } from '../submitter/task-work.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import { bannersOf, problemOf } from './banners.ts'
+import { errorToBanner, listProblemBanners } from './banners.ts'
 import {
   authorityView,
-  clocksApart,
   countMembers,
-  distantAuthorityView,
-  endWarnings,
   leaseViews,
   legacyNodeViews,
+  listClockSkews,
+  membershipExpiryWarnings,
   nodeView,
+  remoteAuthorityView,
   remoteExecuteView,
 } from './views.ts'
 import { warningsOf } from './warnings.ts'
@@ -129,8 +135,8 @@ interface LocalControlInit {
   readonly peerAddresses: () => readonly string[]
   readonly enrolment: Enrolment
   readonly words: ShownInvite
-  readonly expelling: Expelling
-  readonly networks: Networks
+  readonly expelling: ExpulsionCommands
+  readonly networks: AllowedNetworks
   readonly switches: Switches
   readonly switchControl: SwitchControl
   readonly events: EventLog
@@ -156,7 +162,7 @@ export class LocalControl implements CoreHandlers {
     const { nodeId, peerId, scopeId } = self
     const authority = await this.authority(deadlineMs)
     const warnings = [
-      ...endWarnings(this.init),
+      ...membershipExpiryWarnings(this.init),
       ...warningsOf(node, this.init.listening).map(({ text }) => text),
       ...node.hooks.all('warnings').flatMap((more) => more()),
     ]
@@ -180,7 +186,7 @@ export class LocalControl implements CoreHandlers {
       runningHere: node.worker.running,
       remoteExecute: remoteExecuteView(config),
       gpusWithheld: this.init.devices.withheld().map(withheldView),
-      ...clocksApart(node),
+      ...listClockSkews(node),
       warnings,
       problems: this.problems({ authority, warnings }),
     }
@@ -207,8 +213,8 @@ export class LocalControl implements CoreHandlers {
       gpus: gpusOf.get(one.nodeId) ?? [],
     }))
     return [
-      ...bannersOf({ now: clock.wall(), status, orders: this.orders(), machines }),
-      ...this.init.networks.problems().map(problemOf),
+      ...listProblemBanners({ now: clock.wall(), status, orders: this.orders(), machines }),
+      ...this.init.networks.problems().map(errorToBanner),
       ...node.hooks.all('problems').flatMap((more) => more()),
     ]
   }
@@ -255,7 +261,7 @@ export class LocalControl implements CoreHandlers {
       return authorityView(status, authority.machine.appliedIndex, undefined, this.nameOf)
     const view = await client.view(deadlineMs).catch(() => undefined)
     if (isMember) return authorityView(status, authority.machine.appliedIndex, view?.advice, this.nameOf)
-    return distantAuthorityView(view, this.nameOf)
+    return remoteAuthorityView(view, this.nameOf)
   }
 
   private readonly nameOf = (peer: PeerId): NodeId | undefined => this.init.node.orders.nameOf(peer)
@@ -272,7 +278,7 @@ export class LocalControl implements CoreHandlers {
     const { submitter, queue } = this.init.node
     const { task, output, moved, pull } = submitter.find(taskId(id))
     const view = taskDetailView(task.record, await output.open(), queue.surfaceOf(task.record))
-    const { awayText, ...now } = membersNow(task.taskId, submitter.unfinished())
+    const { awayText, ...now } = countArrayMembers(task.taskId, submitter.unfinished())
     return {
       ...view,
       ...(view.folder && { folder: { ...view.folder, moved } }),
@@ -355,7 +361,7 @@ export class LocalControl implements CoreHandlers {
       if (request.on || !node.orders.adminState(subject).hasFreezeOrder) node.features.refuseIfLacked('fleet')
     }
     const { order, having } = await node.orders.giveToAll(
-      newOrder(subject, request, clock.wall()),
+      buildOrderFromRequest(subject, request, clock.wall()),
       VIEW_DEADLINE_MS,
     )
     const others = node.membership
@@ -370,11 +376,11 @@ export class LocalControl implements CoreHandlers {
     const { node, config, dataDir, readConfig, switches } = this.init
     const { remote } = config
     try {
-      switches.useRemote(changeLend(dataDir, on, readConfig))
+      switches.useRemote(updateLendSetting(dataDir, on, readConfig))
     } catch (thrown) {
       if (on !== false || remote.because.length > 0) throw thrown
       switches.useRemote({ lends: false })
-      throw offDespite(thrown, dataDir, SETTINGS.lend.key)
+      throw disableSettingAfterError(thrown, dataDir, SETTINGS.lend.key)
     } finally {
       node.membership.refreshRecord()
       node.queue.changed()
@@ -395,7 +401,8 @@ export class LocalControl implements CoreHandlers {
   readonly invite: CoreHandlers['invite'] = (request) => this.init.enrolment.invite(request)
   readonly words: CoreHandlers['words'] = (request) => this.init.words.show(request)
   readonly events: CoreHandlers['events'] = (query) => this.init.events.query(this.aboutExisting(query))
-  readonly releaseGpu: CoreHandlers['releaseGpu'] = ({ uuid }) => ownGpu(this.init.gpus.release(uuid))
+  readonly releaseGpu: CoreHandlers['releaseGpu'] = ({ uuid }) =>
+    buildLocalGpuView(this.init.gpus.release(uuid))
   readonly window: CoreHandlers['window'] = (id, size) => this.submission(id).resize(size)
   readonly switches: CoreHandlers['switches'] = (request) => this.init.switchControl.ask(request)
   readonly expulsionPlan: CoreHandlers['expulsionPlan'] = (request) => this.init.expelling.plan(request)
@@ -408,7 +415,9 @@ export class LocalControl implements CoreHandlers {
     const fetches =
       pull &&
       `waits for ${record.attempt?.nodeId}, which is fetching ${pull.image}${pull.line && `: ${pull.line}`}`
-    const away = record.array ? membersNow(record.taskId, this.init.node.submitter.unfinished()).awayText : ''
+    const away = record.array
+      ? countArrayMembers(record.taskId, this.init.node.submitter.unfinished()).awayText
+      : ''
     return explanationView(plan, fetches ?? stateText(record) + away, ahead)
   }
 
@@ -416,7 +425,7 @@ export class LocalControl implements CoreHandlers {
     const request = await this.folders.measure(this.accepted(asked))
     const { on, demand = {} } = request
     if (request.secretValues !== undefined) this.secrets.valuesOf(request)
-    const about = { taskId: unpredictableTaskIds.newTaskId(), on, demand, work: workOf(request) }
+    const about = { taskId: unpredictableTaskIds.newTaskId(), on, demand, work: buildTaskWork(request) }
     const { queue } = this.init.node
     const whole = {
       ...about,
@@ -512,13 +521,13 @@ export class LocalControl implements CoreHandlers {
     return {
       ...view,
       folder,
-      ...dependenceOf(record, self.peerId, { voters, willBeBound }, config.leaseTtlMs),
+      ...describeSubmitterDependence(record, self.peerId, { voters, willBeBound }, config.leaseTtlMs),
     }
   }
 
   readonly retry: CoreHandlers['retry'] = async (id, request) => {
     const { task, resultDownload } = this.submission(id)
-    const repeated = repeatedTask(task.record, request)
+    const repeated = buildRetryRequest(task.record, request)
     await resultDownload.checkpoints(true)
     return this.submit(repeated)
   }
@@ -567,7 +576,7 @@ export class LocalControl implements CoreHandlers {
       if (!config.hasGroups) throw new CodedError('task.groups_off')
       if (pickLauncher(asked) && !this.init.node.hooks.one('rankCommand'))
         throw new CodedError('wire.unknown_type', { what: 'option', got: 'launcher' })
-      return acceptedGroup(asked, known, (typed) => this.existing(typed))
+      return validateGroupRequest(asked, known, (typed) => this.existing(typed))
     }
     const policy = fallbackOf({ ...request, demand }, self.nodeId)
     const isForeign = on !== undefined && !known.some((name) => name === on)
@@ -582,7 +591,7 @@ export class LocalControl implements CoreHandlers {
   existing(typed: string): string {
     const { node, registry } = this.init
     const clients = [...node.authority.machine.legacy.nodes.values()].map(({ nodeId }) => nodeId)
-    return nameAmong(typed, [...registry.names(), ...clients]) ?? typed
+    return findMatchingName(typed, [...registry.names(), ...clients]) ?? typed
   }
 
   private aboutExisting(query: EventQuery): EventQuery {

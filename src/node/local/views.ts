@@ -1,6 +1,6 @@
 import { type LegacyNode, legacyPeer } from '../../authority/index.ts'
 import { CodedError, type NodeId, type PeerId, type Role, type UnixMs, unixMs } from '../../base/index.ts'
-import { momentText } from '../../base/values/index.ts'
+import { formatLocalTime } from '../../base/values/index.ts'
 import type { AdminState, MemberView, NodeRecord } from '../../membership/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
 import type { AuthorityViewBody } from '../authority/authority-protocol.ts'
@@ -44,7 +44,7 @@ function partIn({ role, committedConfiguration: configuration, self }: RaftStatu
 }
 
 /** The authority as its leader described it to a node outside the Raft group. `view` is `undefined` if no leader answered. */
-export function distantAuthorityView(view: AuthorityViewBody | undefined, nameOf: NameOf): AuthorityView {
+export function remoteAuthorityView(view: AuthorityViewBody | undefined, nameOf: NameOf): AuthorityView {
   if (view === undefined) {
     return {
       role: 'none',
@@ -71,7 +71,7 @@ export function distantAuthorityView(view: AuthorityViewBody | undefined, nameOf
 }
 
 /** The nodes whose wall clock is skewed against this node's. */
-export function clocksApart({
+export function listClockSkews({
   membership,
   wallClocks,
 }: Pick<MeshNode, 'membership' | 'wallClocks'>): Pick<StatusView, 'clocksApart'> {
@@ -83,10 +83,15 @@ export function clocksApart({
 }
 
 /** Warns that this machine's membership has expired. */
-export function endWarnings({ node, registry, self, dataDir: path }: EndParts): readonly string[] {
+export function membershipExpiryWarnings({
+  node,
+  registry,
+  self,
+  dataDir: path,
+}: EndParts): readonly string[] {
   const end = registry.endOf(self.peerId)
   if (end === undefined || end > node.authorityNow) return []
-  return [new CodedError('node.ended', { path, end: momentText(end) }).message]
+  return [new CodedError('node.ended', { path, end: formatLocalTime(end) }).message]
 }
 
 interface EndParts {

@@ -1,15 +1,15 @@
 import { encode, type Logger } from '../../base/index.ts'
 import { type SignedOrder, signedOrderSchema } from '../../membership/index.ts'
-import { type MetaStore, savedItems } from '../../store/index.ts'
-import { type Identity, orderKeysOf } from '../identity/index.ts'
+import { loadSavedItems, type MetaStore } from '../../store/index.ts'
+import { createOrderSigner, type Identity } from '../identity/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import type { LegacySubjects } from './legacy-subjects.ts'
+import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'
 import type { OrderKeys } from './order-judge.ts'
 import { OrdersDriver, type OrdersDriverInit } from './orders-driver.ts'
 
 /** Creates the driver from the parts of a node. */
-export function createOrders(
+export function createOrdersDriver(
   init: Omit<OrdersDriverInit, 'scopeId' | 'keys' | 'roster' | 'legacy' | 'rpc' | 'saved' | 'save'> & {
     readonly identity: Pick<Identity, 'scopeId' | 'key'>
     readonly registry: MemberRegistry
@@ -17,13 +17,13 @@ export function createOrders(
     readonly orderKeys?: OrderKeys
   },
   rpc: Rpc,
-  legacy: LegacySubjects,
+  legacy: LegacyOrderSubjects,
 ): OrdersDriver {
   const { identity, registry, stores, logger } = init
   return new OrdersDriver({
     ...init,
     scopeId: identity.scopeId,
-    keys: init.orderKeys ?? orderKeysOf(identity.key),
+    keys: init.orderKeys ?? createOrderSigner(identity.key),
     roster: registry,
     legacy,
     rpc,
@@ -38,7 +38,7 @@ const KEY = 'orders'
 
 /** The admin orders that were in force at shutdown. The node obeys them even before it has reached a peer. */
 export const loadOrders = (meta: MetaStore, logger: Logger): readonly SignedOrder[] =>
-  savedItems(meta, KEY, signedOrderSchema, 'admin order', logger)
+  loadSavedItems(meta, KEY, signedOrderSchema, 'admin order', logger)
 
 /**
  * All orders are in one record: they are few, and change only when a person gives one. @throws CodedError

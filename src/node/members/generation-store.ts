@@ -12,9 +12,9 @@ export async function nextGeneration({ meta, rejoin }: NodeStores, clock: Clock)
   const saved = meta.get(GENERATION_KEY)
   const first = rejoin.isPending ? generationAfterLoss(clock) : 1
   const next = saved === undefined ? first : Number(new TextDecoder().decode(saved)) + 1
-  await keepGeneration(meta, next)
+  await saveGeneration(meta, next)
   return next
 }
 
-export const keepGeneration = (meta: MetaStore, life: number): Promise<void> =>
+export const saveGeneration = (meta: MetaStore, life: number): Promise<void> =>
   meta.put(GENERATION_KEY, new TextEncoder().encode(String(life)))

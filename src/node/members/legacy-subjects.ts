@@ -3,7 +3,7 @@
  * legacy peer id contains the log index at which the node joined, so an order that arrives before that entry can be accepted. Orders
  * about a node that has left are ignored, even if another peer resends them.
  */
-import { type AuthorityStateMachine, type LegacyNode, sinceOf } from '../../authority/index.ts'
+import { type AuthorityStateMachine, type LegacyNode, parseLegacyJoinIndex } from '../../authority/index.ts'
 import type { PeerId, UnixMs } from '../../base/index.ts'
 import {
   type AdminState,
@@ -19,7 +19,7 @@ interface OrdersInForce {
   readonly says: (subject: PeerId, field: OrderField) => OrderStatement | undefined
 }
 
-export class LegacySubjects {
+export class LegacyOrderSubjects {
   private readonly machine: AuthorityStateMachine
 
   constructor(machine: AuthorityStateMachine) {
@@ -28,7 +28,7 @@ export class LegacySubjects {
 
   /** Whether the legacy node exists, or its join may not be applied here yet. `undefined` for a peer that is not a legacy node. */
   isThere(peer: PeerId): boolean | undefined {
-    const since = sinceOf(peer)
+    const since = parseLegacyJoinIndex(peer)
     if (since === undefined) return undefined
     return since > this.machine.appliedIndex || this.machine.legacy.nodeOf(peer) !== undefined
   }
@@ -46,7 +46,7 @@ export class LegacySubjects {
     const node = this.machine.legacy.nodes.get(nodeId)
     if (node === undefined || !isInMaintenance(node, now)) return undefined
     // Self-reported maintenance of a legacy node does not apply to a mesh machine with the same name.
-    const isOpen = sinceOf(peer) === undefined || orders.says(peer, 'maintenance') !== undefined
+    const isOpen = parseLegacyJoinIndex(peer) === undefined || orders.says(peer, 'maintenance') !== undefined
     return isOpen ? undefined : 'maintenance'
   }
 }

@@ -23,11 +23,11 @@ import {
   type Role,
   type UnixMs,
 } from '../../base/index.ts'
-import { nameAmong, nearest } from '../../base/values/index.ts'
+import { findClosestWord, findMatchingName } from '../../base/values/index.ts'
 import type { Expulsion } from '../../membership/index.ts'
 
 /** The facts that a credential states about its holder. */
-export interface Facts {
+export interface CredentialFacts {
   readonly role: Role
   /** Of two credentials for one peer, the one with the later value wins. */
   readonly notBeforeUnixMs?: number
@@ -41,13 +41,13 @@ export interface Facts {
 
 interface MemberRegistryInit {
   /** Checks the signature of the credential, and that it names this peer and node. @throws CodedError `credential.invalid` */
-  readonly verify: (entry: RosterEntry) => Facts
+  readonly verify: (entry: RosterEntry) => CredentialFacts
   /** Writes the whole roster to disk. */
-  readonly save: (entries: readonly KeptEntry[]) => Promise<void>
+  readonly save: (entries: readonly StoredRosterEntry[]) => Promise<void>
   readonly logger: Logger
 }
 
-export interface KeptEntry extends RosterEntry {
+export interface StoredRosterEntry extends RosterEntry {
   /** The peer that reported this entry. Cleared once the local replicated state confirms the entry. */
   readonly toldBy?: PeerId | undefined
 }
@@ -55,13 +55,13 @@ export interface KeptEntry extends RosterEntry {
 export class MemberRegistry {
   private readonly init: MemberRegistryInit
   private readonly entries = new Map<PeerId, RosterEntry>()
-  private readonly facts = new Map<PeerId, Facts>()
+  private readonly facts = new Map<PeerId, CredentialFacts>()
   private readonly conflictListeners: ((refused: RosterEntry, holder: PeerId) => void)[] = []
   /** Peers that were refused because another peer has their node id. Each is reported once. */
   private readonly conflicts = new Set<PeerId>()
   private readonly listeners: ((added: readonly RosterEntry[]) => void)[] = []
   private readonly goneListeners: ((gone: readonly PeerId[]) => void)[] = []
-  /** See `KeptEntry`. */
+  /** See `StoredRosterEntry`. */
   private readonly toldBy = new Map<PeerId, PeerId>()
   private out: ReadonlySet<PeerId> = new Set()
   private expulsions: readonly Expulsion[] = []
@@ -132,7 +132,7 @@ export class MemberRegistry {
 
   /** Resolves a machine name that the user entered. @throws CodedError `task.no_such_node` */
   find(typed: string): { readonly peer: PeerId; readonly nodeId: NodeId } {
-    const peer = this.peerOf(nameAmong(typed, this.names()) ?? typed)
+    const peer = this.peerOf(findMatchingName(typed, this.names()) ?? typed)
     if (peer === undefined) throw noSuchNode(typed, this.names())
     return { peer, nodeId: this.nameOf(peer) }
   }
@@ -232,7 +232,7 @@ export class MemberRegistry {
   }
 
   /** Whether an unconfirmed entry is acceptable. An unknown issuer passes, because a new machine may not know all admins yet. */
-  private mayBeTold({ issuer }: Facts): boolean {
+  private mayBeTold({ issuer }: CredentialFacts): boolean {
     return issuer === undefined ? this.hasRootKey : (this.roleOf(issuer) ?? 'admin') === 'admin'
   }
 
@@ -257,7 +257,7 @@ export class MemberRegistry {
   }
 
   /** @param known the current entry of the same peer. @returns `undefined` if `entry` is invalid or superseded by `known`. */
-  private verified(entry: RosterEntry, known: RosterEntry | undefined): Facts | undefined {
+  private verified(entry: RosterEntry, known: RosterEntry | undefined): CredentialFacts | undefined {
     try {
       const facts = this.init.verify(entry)
       const isOlder =
@@ -313,7 +313,7 @@ export class MemberRegistry {
       .catch((error: unknown) => this.init.logger.error({ err: error }, 'the roster could not be saved'))
   }
 
-  private kept(entry: RosterEntry): KeptEntry {
+  private kept(entry: RosterEntry): StoredRosterEntry {
     const toldBy = this.toldBy.get(entry.peer)
     return toldBy === undefined ? entry : { ...entry, toldBy }
   }
@@ -323,7 +323,7 @@ const isSame = (one: RosterEntry, other: RosterEntry): boolean =>
   one.nodeId === other.nodeId && Buffer.compare(one.statement, other.statement) === 0
 
 export function noSuchNode(node: string, known: readonly string[]): CodedError {
-  const meant = nearest(node, known)
+  const meant = findClosestWord(node, known)
   return new CodedError('task.no_such_node', { node, ...(meant === undefined ? {} : { meant }) })
 }
 

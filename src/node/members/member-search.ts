@@ -8,11 +8,11 @@ import { isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { LIMITS, type Logger, type NodeId, type PeerId, type ScopeId } from '../../base/index.ts'
 import { isLoopback } from '../../base/values/index.ts'
-import { answerSearches, type Place, searchFor } from '../../mdns/index.ts'
+import { answerMdnsQueries, browseMdnsService, type MdnsEndpoint } from '../../mdns/index.ts'
 import { endpointOf, sharesNetwork, tcpAddress } from '../../net/index.ts'
 import { ownInterfaces } from '../../net/interfaces/index.ts'
 import { readTailnet, type Tailnet, type TailnetMachine } from '../../net/tailscale/index.ts'
-import { memberAddressOf, SETTINGS, type WholeConfig } from '../config/index.ts'
+import { parseMemberAddress, SETTINGS, type WholeConfig } from '../config/index.ts'
 import { nodeIdOfHost } from '../identity/index.ts'
 import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
 import type { AddressTable } from './address-table.ts'
@@ -83,7 +83,7 @@ export class MemberSearch {
   givenAddressesOf(peer: PeerId): readonly string[] {
     const { config, registry } = this.init
     return config.memberAddresses
-      .map(memberAddressOf)
+      .map(parseMemberAddress)
       .filter(({ name }) => name === registry.nodeIdOf(peer))
       .map(({ host, port }) => tcpAddress(host, port === undefined ? this.portOf(peer) : Number(port)))
   }
@@ -95,7 +95,7 @@ export class MemberSearch {
     if (this.tailnet === undefined || name === undefined) return []
     const { former, unused, hostname } = addresses.hintsOf(peer)
     const hosts = [...addresses.addressesOf(peer), ...unused, ...former].map((one) => endpointOf(one)?.host)
-    return matchMachines(this.tailnet, { name, hostname, hosts })
+    return matchTailnetMachines(this.tailnet, { name, hostname, hosts })
   }
 
   /** A machine without an overlay or a proxy cannot dial the peers of Tailscale. */
@@ -130,13 +130,13 @@ export class MemberSearch {
   }
 
   /** Answers multicast DNS queries on the local networks on which the node listens. */
-  private answer(places: readonly Place[]): void {
+  private answer(places: readonly MdnsEndpoint[]): void {
     const wanted = JSON.stringify(places)
     if (wanted === this.answering?.places) return
     void this.answering?.stop.then((stop) => stop())
     const { identity, logger } = this.init
     const service = { type: this.serviceType(), name: this.nameOf(identity.peerId), places }
-    this.answering = { places: wanted, stop: answerSearches(service, logger) }
+    this.answering = { places: wanted, stop: answerMdnsQueries(service, logger) }
   }
 
   /** Sends multicast DNS queries, only on networks where an unreachable peer has had an address. */
@@ -152,14 +152,14 @@ export class MemberSearch {
     )
     if (from.length === 0) return
     const peers = new Map(missing.map((peer) => [this.nameOf(peer), peer]))
-    const onFound = ({ address, port }: Place, name: string): void => {
+    const onFound = ({ address, port }: MdnsEndpoint, name: string): void => {
       const peer = peers.get(name)
       if (peer === undefined) return
       peers.delete(name)
       this.found.set(peer, tcpAddress(address, port))
       onChanged()
     }
-    const stop = await searchFor(this.serviceType(), from, onFound, logger)
+    const stop = await browseMdnsService(this.serviceType(), from, onFound, logger)
     await sleep(scheduler, ANSWER_MS)
     stop()
   }
@@ -193,7 +193,10 @@ interface KnownMember {
 }
 
 /** Finds a node in the tailnet by its announced addresses, else by name, preferring machines of the same Tailscale account. */
-export function matchMachines({ self, peers }: Tailnet, member: KnownMember): readonly TailnetMachine[] {
+export function matchTailnetMachines(
+  { self, peers }: Tailnet,
+  member: KnownMember,
+): readonly TailnetMachine[] {
   const told = peers.filter(({ addresses }) => addresses.some((host) => member.hosts.includes(host)))
   const names = [member.name, ...(member.hostname === '' ? [] : [nodeIdOfHost(member.hostname)])]
   const namesakes = peers.filter(({ hostName, dnsName }) =>

@@ -37,7 +37,7 @@ import {
   type OrdersGossip,
 } from '../../membership/index.ts'
 import type { RecordSigner } from '../identity/index.ts'
-import { DemandQueue } from '../transport/demand-queue.ts'
+import { DialOnDemandQueue } from '../transport/demand-queue.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import type { LinkWatch } from './link-watch.ts'
 import type { MemberRegistry } from './member-registry.ts'
@@ -76,7 +76,7 @@ interface MembershipDriverInit {
 
 export class MembershipDriver {
   private readonly init: MembershipDriverInit
-  private readonly outbox: DemandQueue
+  private readonly outbox: DialOnDemandQueue
   private readonly refusedCounts = new Map<ErrorCode, number>()
   private readonly effects: MembershipEffect[] = []
   private readonly watchers: ((peer: PeerId) => void)[] = []
@@ -95,7 +95,7 @@ export class MembershipDriver {
     const { transport, scheduler, registry } = init
     this.endTimes()
     this.core = this.createCore()
-    this.outbox = new DemandQueue(transport, scheduler, 'membership')
+    this.outbox = new DialOnDemandQueue(transport, scheduler, 'membership')
     transport.onGossip((from, bytes) => {
       const message = this.checked(from, () => decodeGossip(bytes))
       if (message?.type === 'orders') this.init.onOrders(from, message)

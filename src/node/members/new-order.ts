@@ -13,7 +13,7 @@ export type NewOrder = Pick<OrderStatement, 'subject' | 'on' | 'reason'> &
   )
 
 /** Rejects end times in the past, which are probably typos, and those too far in the future. */
-export function checkTimes(wanted: NewOrder, now: number): void {
+export function checkOrderTimes(wanted: NewOrder, now: number): void {
   if (wanted.field !== 'maintenance') return
   for (const [field, value] of [
     ['end of the maintenance', wanted.untilUnixMs],

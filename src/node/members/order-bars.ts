@@ -1,7 +1,7 @@
 /** Enforces admin orders at the authority: a blocked node cannot acquire or keep a lease, but may always release one. */
 import type { ClientCommand } from '../../authority/index.ts'
 import { CodedError, type ErrorCode, type PeerId, type UnixMs } from '../../base/index.ts'
-import { type AdminState, type Blocker, blockerOf, endOf } from '../../membership/index.ts'
+import { type AdminState, type Blocker, blockerOf, runningWorkBlockerOf } from '../../membership/index.ts'
 
 const CODES = {
   quarantined: 'lease.holder_quarantined',
@@ -36,7 +36,7 @@ export function refuseBarredHolder(from: PeerId, command: ClientCommand, orders:
     case 'schedule.lease':
       return refuse(orders.nameOf(from), blockerOf(orders.adminState(from)))
     case 'lease.renew':
-      return refuse(orders.nameOf(from), endOf(orders.adminState(from), orders.now))
+      return refuse(orders.nameOf(from), runningWorkBlockerOf(orders.adminState(from), orders.now))
     // The legacy HTTP contract has no drain: a node in maintenance cannot renew either.
     case 'exec.grant':
     case 'exec.renew':

@@ -10,7 +10,7 @@
 import { CodedError, LIMITS, type PeerId, type ScopeId } from '../../base/index.ts'
 import { type Order, type OrderStatement, readOrder, type SignedOrder } from '../../membership/index.ts'
 import { ROLE_TABLE, type Roles } from '../roles/role-table.ts'
-import type { LegacySubjects } from './legacy-subjects.ts'
+import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
 /** Signs as this node, and checks the signatures of all nodes. It is passed in, because a simulation has no keys. */
@@ -36,11 +36,11 @@ type Judgement =
 export interface OrderJudgeInit {
   readonly scopeId: ScopeId
   readonly roster: Pick<MemberRegistry, 'isKnown' | 'roleOf'>
-  readonly legacy: Pick<LegacySubjects, 'isThere'>
+  readonly legacy: Pick<LegacyOrderSubjects, 'isThere'>
   readonly keys: OrderKeys
 }
 
-export function judgeOrder(order: Order, { scopeId, roster, legacy, keys }: OrderJudgeInit): Judgement {
+export function validateOrder(order: Order, { scopeId, roster, legacy, keys }: OrderJudgeInit): Judgement {
   const { says, signed } = order
   const refused = (why: Objection): Judgement => ({ type: 'refused', why })
   if (says.scopeId !== scopeId) return refused('foreign_scope')
@@ -62,7 +62,7 @@ export function rolesForOrder({
 }
 
 /** `undefined` when the order cannot be read: it is damaged, or a version with other kinds of orders wrote it. */
-export function tryRead(signed: SignedOrder): Order | undefined {
+export function tryReadOrder(signed: SignedOrder): Order | undefined {
   try {
     return readOrder(signed)
   } catch (thrown) {

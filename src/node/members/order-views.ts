@@ -58,7 +58,7 @@ export function orderView(
 }
 
 /** Converts durations to absolute times by the issuer's clock, so that all nodes use the same deadline. */
-export function newOrder(subject: PeerId, request: OrderRequest, nowUnixMs: number): NewOrder {
+export function buildOrderFromRequest(subject: PeerId, request: OrderRequest, nowUnixMs: number): NewOrder {
   const { field, on, reason, until, drainMs } = request
   if (field !== 'maintenance') return { subject, field, on, reason }
   const untilUnixMs =

@@ -37,13 +37,19 @@ import {
 import type { EventSink } from '../events/node-events.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { WallClocks } from '../peers/wall-clocks.ts'
-import type { Guard } from '../roles/rights.ts'
+import type { RoleGuard } from '../roles/rights.ts'
 import { type Scheduler, type StopTimer, sleep, type Transport } from '../transport/ports.ts'
-import type { LegacySubjects } from './legacy-subjects.ts'
+import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'
-import { checkTimes, type NewOrder } from './new-order.ts'
+import { checkOrderTimes, type NewOrder } from './new-order.ts'
 import { refuseBarredHolder } from './order-bars.ts'
-import { judgeOrder, type Objection, type OrderJudgeInit, rolesForOrder, tryRead } from './order-judge.ts'
+import {
+  type Objection,
+  type OrderJudgeInit,
+  rolesForOrder,
+  tryReadOrder,
+  validateOrder,
+} from './order-judge.ts'
 import { OrdersExchange } from './orders-exchange.ts'
 
 /** The reconciliation interval, which bounds the delay of an order that gossip and direct delivery missed. About as long as a user waits before checking again. */
@@ -61,7 +67,7 @@ type Refusal = Objection | 'malformed' | 'older' | 'full'
 
 export interface OrdersDriverInit extends OrderJudgeInit {
   readonly roster: MemberRegistry
-  readonly rights: Guard
+  readonly rights: RoleGuard
   readonly rpc: Rpc
   readonly transport: Transport
   readonly clock: Clock
@@ -73,7 +79,7 @@ export interface OrdersDriverInit extends OrderJudgeInit {
   /** The orders loaded from disk. They were validated on arrival. */
   readonly saved: readonly SignedOrder[]
   readonly save: (orders: readonly SignedOrder[]) => Promise<void>
-  readonly legacy: LegacySubjects
+  readonly legacy: LegacyOrderSubjects
   readonly fatal: (error: CodedError) => void
 }
 
@@ -102,7 +108,7 @@ export class OrdersDriver {
       (peer) => init.roster.isKnown(peer),
     )
     for (const signed of init.saved) {
-      const order = tryRead(signed)
+      const order = tryReadOrder(signed)
       if (order !== undefined) this.registry.merge(order)
     }
     this.expel()
@@ -232,7 +238,7 @@ export class OrdersDriver {
     const refusal = rights.refusalHere(rolesForOrder({ ...wanted, issuer }))
     if (refusal !== undefined) throw refusal
     const now = clock.wall()
-    checkTimes(wanted, now)
+    checkOrderTimes(wanted, now)
     const time = this.registry.nextTime(now)
     if (time.wallMs > LIMITS.orderTimeUnixMsMax)
       throw new CodedError('limit.exceeded', {
@@ -290,10 +296,10 @@ export class OrdersDriver {
   }
 
   private admit(from: PeerId, signed: SignedOrder): Order | 'forged' | undefined {
-    const order = tryRead(signed)
+    const order = tryReadOrder(signed)
     if (order === undefined) return this.refuse(from, 'malformed', undefined)
     if (this.registry.holds(order)) return undefined
-    const judgement = judgeOrder(order, this.init)
+    const judgement = validateOrder(order, this.init)
     switch (judgement.type) {
       case 'strangers':
         this.lacksRoster = true

@@ -21,7 +21,7 @@ import {
   type SignedOrder,
   signedOrderSchema,
 } from '../../membership/index.ts'
-import { EMPTY, peerRequest } from '../peers/request.ts'
+import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { ALL } from '../roles/role-table.ts'
 import type { Transport } from '../transport/ports.ts'
@@ -63,7 +63,7 @@ const FETCH = peerRequest('orders.fetch', {
 const TELL = peerRequest('orders.tell', {
   roles: ALL,
   input: z.object({ orders, fresh: z.boolean() }),
-  output: EMPTY,
+  output: EMPTY_BODY,
 })
 
 interface OrdersExchangeInit {

@@ -20,7 +20,7 @@ interface OwnClockParts {
   readonly membership: Pick<MembershipDriver, 'member'>
 }
 
-export class OwnClock {
+export class BootClockMonitor {
   private readonly init: OwnClockInit
   private readonly node: OwnClockParts
   private readonly check: ClockCheck

@@ -7,7 +7,7 @@
 import { z } from 'zod'
 import { type RosterEntry, rosterEntrySchema } from '../../authority/index.ts'
 import { LIMITS, type Logger, type PeerId } from '../../base/index.ts'
-import { EMPTY, peerRequest } from '../peers/request.ts'
+import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { ADMIN, ALL } from '../roles/role-table.ts'
 import type { Transport } from '../transport/ports.ts'
@@ -40,7 +40,7 @@ export const LIST_ROSTER = peerRequest('roster.list', {
   input: requestSchema,
   output: entriesSchema,
 })
-const TELL_ROSTER = peerRequest('roster.tell', { roles: ADMIN, input: entriesSchema, output: EMPTY })
+const TELL_ROSTER = peerRequest('roster.tell', { roles: ADMIN, input: entriesSchema, output: EMPTY_BODY })
 
 export class RosterExchange {
   private readonly rpc: Rpc

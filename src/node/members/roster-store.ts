@@ -2,8 +2,8 @@ import { z } from 'zod'
 import { rosterEntrySchema } from '../../authority/index.ts'
 import { encode, type Logger, type PeerId, peerId } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
-import { savedItems } from '../../store/index.ts'
-import type { KeptEntry } from './member-registry.ts'
+import { loadSavedItems } from '../../store/index.ts'
+import type { StoredRosterEntry } from './member-registry.ts'
 
 const KEY = 'roster'
 
@@ -15,9 +15,9 @@ const keptSchema = rosterEntrySchema.extend({
 })
 
 /** The last known roster: the machines to admit and to dial before any other node can be asked. */
-export const loadRoster = (meta: MetaStore, logger: Logger): readonly KeptEntry[] =>
-  savedItems(meta, KEY, keptSchema, 'roster entry', logger)
+export const loadRoster = (meta: MetaStore, logger: Logger): readonly StoredRosterEntry[] =>
+  loadSavedItems(meta, KEY, keptSchema, 'roster entry', logger)
 
-export async function saveRoster(meta: MetaStore, entries: readonly KeptEntry[]): Promise<void> {
+export async function saveRoster(meta: MetaStore, entries: readonly StoredRosterEntry[]): Promise<void> {
   await meta.put(KEY, encode([...entries]))
 }

@@ -10,10 +10,10 @@ import {
   present,
   type Role,
 } from '../../base/index.ts'
-import { nameAmong } from '../../base/values/index.ts'
+import { findMatchingName } from '../../base/values/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
-import { type MetaStore, savedItems } from '../../store/index.ts'
-import { type Traits, traitsSchema } from '../identity/index.ts'
+import { loadSavedItems, type MetaStore } from '../../store/index.ts'
+import { type MachineTraits, traitsSchema } from '../identity/index.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
 const KEY = 'traits'
@@ -30,7 +30,7 @@ export class TraitTable {
     this.meta = meta
     this.roster = roster
     this.logger = logger
-    const saved = savedItems(meta, KEY, z.tuple([z.string(), savedSchema]), 'labels of a machine', logger)
+    const saved = loadSavedItems(meta, KEY, z.tuple([z.string(), savedSchema]), 'labels of a machine', logger)
     this.known = new Map(saved.filter(([peer]) => roster.isKnown(peer as PeerId)))
   }
 
@@ -59,10 +59,10 @@ export class TraitTable {
   }
 
   /** Looks up a machine's role and traits by name, even if it has left or was expelled. @throws CodedError `input.invalid`, `enrol.never_seen` */
-  of(typed: string): { readonly role: Role; readonly traits: Traits } {
+  of(typed: string): { readonly role: Role; readonly traits: MachineTraits } {
     const all = this.roster.everyone()
     const names = all.map(({ nodeId }) => nodeId)
-    const name = nameAmong(typed, names)
+    const name = findMatchingName(typed, names)
     const entry = all.find(({ nodeId }) => nodeId === name)
     if (entry === undefined)
       throw new CodedError('input.invalid', {

@@ -2,15 +2,15 @@
 
 import { z } from 'zod'
 import { encode, type Logger, type PeerId, peerId } from '../../base/index.ts'
-import { type MetaStore, savedItems } from '../../store/index.ts'
+import { loadSavedItems, type MetaStore } from '../../store/index.ts'
 
 const KEY = 'trusted-submitters'
 
 const peerSchema = z.string().transform((text): PeerId => peerId(text))
 
 /** Returns `undefined` for a data directory written by a version that did not sandbox tasks. */
-export const loadTrusted = (meta: MetaStore, logger: Logger): readonly PeerId[] | undefined =>
-  meta.get(KEY) && savedItems(meta, KEY, peerSchema, 'trusted submitter', logger)
+export const loadTrustedSubmitters = (meta: MetaStore, logger: Logger): readonly PeerId[] | undefined =>
+  meta.get(KEY) && loadSavedItems(meta, KEY, peerSchema, 'trusted submitter', logger)
 
-export const saveTrusted = (meta: MetaStore, peers: readonly PeerId[]): Promise<void> =>
+export const saveTrustedSubmitters = (meta: MetaStore, peers: readonly PeerId[]): Promise<void> =>
   meta.put(KEY, encode([...peers]))

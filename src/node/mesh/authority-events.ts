@@ -14,7 +14,7 @@ interface Parts {
 }
 
 /** Dispatches the event of an applied log entry to the other components of this node. */
-export function spreadUpdate(
+export function dispatchAuthorityEvent(
   event: AuthorityEvent,
   { machine, registry, orders, submitter, worker }: Parts,
 ): void {

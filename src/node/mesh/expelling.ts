@@ -28,7 +28,7 @@ interface ExpellingInit {
   readonly config: { readonly driftRatio: number }
 }
 
-export class Expelling {
+export class ExpulsionCommands {
   private readonly init: ExpellingInit
 
   constructor(init: ExpellingInit) {

@@ -9,7 +9,7 @@ import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 
 /** How long connections to a voluntarily leaving machine stay open, so that it can receive its peers' confirmations. */
-export const GOODBYE_MS = 500
+export const LEAVE_GRACE_MS = 500
 
 interface EffectsInit {
   readonly transport: Transport
@@ -44,7 +44,7 @@ export function followExpulsions(
     logger: logger.child({ room: 'orders' }),
   })
   const part = (peer: PeerId): void => {
-    if (orders.hasLeft(peer)) scheduler.after(GOODBYE_MS, () => transport.hangUp(peer))
+    if (orders.hasLeft(peer)) scheduler.after(LEAVE_GRACE_MS, () => transport.hangUp(peer))
     else transport.hangUp(peer)
     worker.submitterExpelled(peer)
   }

@@ -10,11 +10,11 @@ import type { Fallback, OfferRecord, TaskRecord } from '../../task/index.ts'
 import type { Call } from '../control/call.ts'
 import type { BannerView } from '../control/views/node-view.ts'
 import type { RunEvent, RunRequest, TaskView } from '../control/views/task-view.ts'
-import type { Family } from '../events/metric-family.ts'
-import type { PlacementFilter, Sleepers } from '../submitter/candidates.ts'
+import type { MetricFamily } from '../events/metric-family.ts'
+import type { PlacementFilter, WakeableMachines } from '../submitter/candidates.ts'
 import type { ResultDownloads, SubmitterContext } from '../submitter/submitter-context.ts'
 import type { TaskSecrets } from '../submitter/task-secrets.ts'
-import type { Executor, Prestart, TaskFiles } from '../worker/worker-context.ts'
+import type { Executor, PrestartHook, TaskFiles } from '../worker/worker-context.ts'
 
 export interface Hooks {
   /** The core has started and takes work. The façade does not listen yet. */
@@ -43,7 +43,7 @@ export interface Hooks {
   readonly problems?: () => readonly BannerView[]
   /** Risks that are not faults, for `populi doctor`. */
   readonly cautions?: () => readonly string[]
-  readonly metrics?: () => readonly Family[]
+  readonly metrics?: () => readonly MetricFamily[]
   /** The URLs on which the feature listens. */
   readonly urls?: () => readonly string[]
   /** Routes of the HTTP façade. */
@@ -57,7 +57,7 @@ export interface Hooks {
   /** Checks or changes a request of `run` or `submit`. A dry run and a keeper call it again. @throws CodedError */
   readonly admit?: (request: RunRequest) => RunRequest
   readonly filter?: PlacementFilter
-  readonly prestart?: Prestart
+  readonly prestart?: PrestartHook
 
   /** Answers a call about a task that is not in this node's journal. The first feature to return a promise handles the call. */
   readonly answerForTask?: (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
@@ -79,7 +79,7 @@ export interface Hooks {
   readonly resultDownloads?: ResultDownloads
   readonly secrets?: TaskSecrets
   readonly rankCommand?: SubmitterContext['rankCommand']
-  readonly sleepers?: Sleepers
+  readonly sleepers?: WakeableMachines
   /** While `isCut` is set, the node neither listens nor connects. */
   readonly absence?: { readonly isCut: boolean; warnings(): readonly CodedError[] }
 }

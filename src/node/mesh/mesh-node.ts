@@ -47,24 +47,29 @@ import { DiskHistory } from '../authority/disk-history.ts'
 import { FeatureGate } from '../authority/feature-gate.ts'
 import { RaftDriver } from '../authority/raft-driver.ts'
 import { Takeovers } from '../authority/takeovers.ts'
-import { kindOf, type VoterWish, voterWish, wishOfRecord } from '../authority/voter-wish.ts'
+import {
+  classifyVoterMachine,
+  effectiveVoterPreference,
+  readVoterPreference,
+  type VoterPreference,
+} from '../authority/voter-wish.ts'
 import type { NodeConfig } from '../config/index.ts'
-import { Absences } from '../events/absences.ts'
+import { SuspendDetector } from '../events/absences.ts'
 import { EventSources } from '../events/event-sources.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Identity, RecordSigner, SigningKey } from '../identity/index.ts'
 import type { ExpulsionDuties } from '../joining/expulsion-duties.ts'
 import { RootKeySharing } from '../joining/root-key-sharing.ts'
 import { AddressTable } from '../members/address-table.ts'
-import { createOrders } from '../members/create-orders.ts'
-import { LegacySubjects } from '../members/legacy-subjects.ts'
+import { createOrdersDriver } from '../members/create-orders.ts'
+import { LegacyOrderSubjects } from '../members/legacy-subjects.ts'
 import { LinkWatch } from '../members/link-watch.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrderKeys } from '../members/order-judge.ts'
 import { ownOrderFields } from '../members/order-views.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
-import { OwnClock } from '../members/own-clock.ts'
+import { BootClockMonitor } from '../members/own-clock.ts'
 import { RosterExchange } from '../members/roster-exchange.ts'
 import type { TraitTable } from '../members/trait-table.ts'
 import { Rpc } from '../peers/rpc.ts'
@@ -72,7 +77,7 @@ import { StreamRouter } from '../peers/stream-router.ts'
 import { WallClocks } from '../peers/wall-clocks.ts'
 import { WorkerClocks } from '../peers/worker-clocks.ts'
 import { Rights } from '../roles/rights.ts'
-import { Binder } from '../submitter/binder.ts'
+import { TaskBinder } from '../submitter/binder.ts'
 import { machineOf } from '../submitter/candidates.ts'
 import { PlacementQueue } from '../submitter/placement-queue.ts'
 import { RollCall } from '../submitter/roll-call.ts'
@@ -81,7 +86,7 @@ import { NO_RESULT_DOWNLOADS } from '../submitter/submitter-context.ts'
 import type { TaskIds } from '../submitter/task-ids.ts'
 import { NO_SECRETS } from '../submitter/task-secrets.ts'
 import { guardedTransport } from '../transport/guarded-transport.ts'
-import { groupOf, LinkWishes } from '../transport/link-wishes.ts'
+import { listRequiredRaftPeers, RequiredConnections } from '../transport/link-wishes.ts'
 import type { ByteStreams, Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import { TaskLink } from '../transport/task-link.ts'
 import { GroupSeats } from '../worker/group-seats.ts'
@@ -94,10 +99,10 @@ import {
   NO_DEVICES,
   NO_FILES,
   NO_FUNCTIONS,
-  PROOF_MS,
   type TaskDevices,
+  TERMINATION_PROOF_MS,
 } from '../worker/worker-context.ts'
-import { spreadUpdate } from './authority-events.ts'
+import { dispatchAuthorityEvent } from './authority-events.ts'
 import { followExpulsions } from './expulsion-effects.ts'
 import type { HookSet } from './hooks.ts'
 
@@ -179,11 +184,11 @@ export class MeshNode {
   readonly reservations: Reservations
   readonly submitter: Submitter
   readonly queue: PlacementQueue
-  readonly binder: Binder
+  readonly binder: TaskBinder
   readonly rollCall: RollCall
   readonly rootKeys: RootKeySharing
   readonly orders: OrdersDriver
-  readonly absences: Absences
+  readonly absences: SuspendDetector
   readonly wallClocks: WallClocks
   readonly disks: DiskHistory
   readonly expulsions: ExpulsionDuties
@@ -192,10 +197,10 @@ export class MeshNode {
   private readonly init: MeshNodeInit
   private readonly raft: RaftDriver
   private readonly answer: ReturnType<typeof serveAuthority>
-  private readonly wishes: LinkWishes
+  private readonly wishes: RequiredConnections
   private readonly link: TaskLink
   private readonly clocks: WorkerClocks
-  private readonly ownClock: OwnClock
+  private readonly ownClock: BootClockMonitor
   private cancelAutopilot: StopTimer | undefined
   private stopping = false
 
@@ -212,9 +217,9 @@ export class MeshNode {
     this.rpc.audit = (change) => init.audit?.record(change)
     this.streams = new StreamRouter(init.streams ?? NO_STREAMS, rights)
     this.clocks = new WorkerClocks({ ...init, rpc: this.rpc })
-    this.ownClock = new OwnClock(init, this)
+    this.ownClock = new BootClockMonitor(init, this)
     this.wallClocks = new WallClocks({ ...init, rpc: this.rpc, onSample: this.ownClock.take })
-    this.absences = new Absences({ ...init, self: init.identity.nodeId })
+    this.absences = new SuspendDetector({ ...init, self: init.identity.nodeId })
     this.core = createRaftCore(init)
     this.features = new FeatureGate(init, this)
     this.authority = this.createAuthority()
@@ -242,10 +247,10 @@ export class MeshNode {
       onForgotten: (peer) => this.disks.lives.forget(peer),
     })
     new RosterExchange({ rpc: this.rpc, transport, registry, logger: logger.child({ room: 'roster' }) })
-    this.orders = createOrders(
+    this.orders = createOrdersDriver(
       { ...init, rights, clocks: this.wallClocks },
       this.rpc,
-      new LegacySubjects(this.authority.machine),
+      new LegacyOrderSubjects(this.authority.machine),
     )
     this.addresses = new AddressTable({ meta: init.stores.meta, roster: registry, logger })
 
@@ -253,7 +258,7 @@ export class MeshNode {
     this.reservations = new Reservations({ ...init, rpc: this.rpc, serves })
     this.worker = this.createWorker()
     this.queue = this.createQueue()
-    this.binder = new Binder({ ...init, clocks: this.clocks }, this)
+    this.binder = new TaskBinder({ ...init, clocks: this.clocks }, this)
     this.rollCall = this.createRollCall()
     this.submitter = this.createSubmitter()
     this.links = new LinkWatch({
@@ -263,11 +268,11 @@ export class MeshNode {
       logger: logger.child({ room: 'membership' }),
     })
     this.membership = this.createMembership()
-    this.wishes = new LinkWishes({
+    this.wishes = new RequiredConnections({
       transport,
       scheduler,
       needs: [
-        () => groupOf(this.core.status),
+        () => listRequiredRaftPeers(this.core.status),
         () => this.worker.submitters(),
         () => this.submitter.workers(),
       ],
@@ -372,7 +377,7 @@ export class MeshNode {
   private onAuthorityEvent(event: AuthorityEvent): void {
     this.events.authorityEvent(event)
     const { orders, submitter, worker } = this
-    spreadUpdate(event, {
+    dispatchAuthorityEvent(event, {
       machine: this.authority.machine,
       registry: this.init.registry,
       orders,
@@ -449,7 +454,7 @@ export class MeshNode {
       events: this.events,
       sleptMs: this.absences.recentMs,
       driftRatio: config.driftRatio,
-      stopBudget: { graceMs: config.stopGraceMs, proofMs: PROOF_MS },
+      stopBudget: { graceMs: config.stopGraceMs, proofMs: TERMINATION_PROOF_MS },
       leaseTtlMs: config.leaseTtlMs,
       adminState: () => this.orders.adminState(identity.peerId),
       ignoresFreeze: (peer) =>
@@ -583,11 +588,11 @@ function createAutopilot(
   raft: () => Pick<RaftDriver, 'kick' | 'readBarrier'>,
 ): AutopilotDriver {
   const { stableLearnerMs, deadVoterMs, shrinkVotersMs } = config.timings
-  const wishOf = (peer: PeerId): VoterWish => {
+  const wishOf = (peer: PeerId): VoterPreference => {
     const adminState = node.orders.adminState(peer)
     if (peer === identity.peerId)
-      return voterWish({ policy: config.voterPolicy, isWitness: config.witness }, adminState)
-    return voterWish(wishOfRecord(node.membership.member(peer)?.record), adminState)
+      return effectiveVoterPreference({ policy: config.voterPolicy, isWitness: config.witness }, adminState)
+    return effectiveVoterPreference(readVoterPreference(node.membership.member(peer)?.record), adminState)
   }
   return new AutopilotDriver({
     core: node.core,
@@ -603,7 +608,7 @@ function createAutopilot(
     isConnected: (peer) => node.membership.isThere(peer) && node.features.canReadState(peer),
     wishOf,
     kindOf: (peer) =>
-      kindOf(
+      classifyVoterMachine(
         node.membership.member(peer)?.record,
         node.orders.adminState(peer),
         registry.endOf(peer) !== undefined,

@@ -5,15 +5,15 @@ import type { Duplex } from 'node:stream'
 import { LIMITS } from '../../base/index.ts'
 
 /** Forwards data, half-closes, resets and backpressure in both directions. */
-export function join(one: Duplex, other: Duplex): void {
+export function spliceConnections(one: Duplex, other: Duplex): void {
   passOn(one, other)
   passOn(other, one)
 }
 
 function passOn(from: Duplex, to: Duplex): void {
-  ignoreFailures(from)
+  ignoreStreamErrors(from)
   const check = (): void => {
-    if (!(from.readableEnded && from.writableFinished)) reset(to)
+    if (!(from.readableEnded && from.writableFinished)) resetConnection(to)
   }
   if (from.destroyed) check()
   from.once('close', check)
@@ -45,10 +45,10 @@ function pipeInBatches(from: Duplex, to: Duplex): void {
 }
 
 /** An unhandled `error` event would crash the process. The `close` event that follows it is handled instead. */
-export const ignoreFailures = (end: Duplex): Duplex => end.on('error', () => undefined)
+export const ignoreStreamErrors = (end: Duplex): Duplex => end.on('error', () => undefined)
 
 /** Aborts a connection with a TCP reset, so that the other side does not mistake truncated data for a normal end. */
-export function reset(end: Duplex): void {
+export function resetConnection(end: Duplex): void {
   // A unix socket has no port, and cannot be reset.
   if (end instanceof Socket && end.remotePort !== undefined) end.resetAndDestroy()
   else end.destroy()
@@ -69,8 +69,8 @@ export async function connectToLoopback(port: number): Promise<Socket | undefine
 }
 
 /** Consumes and returns the first `count` bytes; `undefined` if the stream ends earlier. */
-export async function firstBytes(stream: Duplex, count: number): Promise<Buffer | undefined> {
-  ignoreFailures(stream)
+export async function readFirstBytes(stream: Duplex, count: number): Promise<Buffer | undefined> {
+  ignoreStreamErrors(stream)
   for (;;) {
     const bytes: Buffer | null = stream.read(count)
     if (bytes !== null) return bytes.length === count ? bytes : undefined

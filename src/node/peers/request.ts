@@ -13,7 +13,7 @@ interface Body<Sent, Received = Sent> {
 }
 
 /** An empty body. The receiver ignores any bytes in it. */
-export const EMPTY: Body<void> = { encode: () => new Uint8Array(), decode: () => undefined }
+export const EMPTY_BODY: Body<void> = { encode: () => new Uint8Array(), decode: () => undefined }
 
 /** An empty CBOR map. */
 export const NO_FIELDS = z.object({})
@@ -23,7 +23,10 @@ const errorText = z.string().max(LIMITS.errorTextBytesMax)
 export const peerErrorSchema = z.object({ code: z.string().max(64), message: errorText, hint: errorText })
 
 /** For bodies that contain views, whose schemas read JSON. */
-export const json = <Value>(schema: z.ZodType<Value>, bytesMax = Number.POSITIVE_INFINITY): Body<Value> => ({
+export const jsonBodyCodec = <Value>(
+  schema: z.ZodType<Value>,
+  bytesMax = Number.POSITIVE_INFINITY,
+): Body<Value> => ({
   encode: (value) => Buffer.from(toJson(value)),
   decode: (bytes, what) => {
     if (bytes.length > bytesMax) throw new CodedError('wire.malformed', { what, reason: 'it is too long' })

@@ -16,8 +16,8 @@ import {
   type PeerId,
   toCodedError,
 } from '../../base/index.ts'
-import { FULL_RIGHTS, type Guard } from '../roles/rights.ts'
-import { DEMAND_TIMEOUT_MS, DemandQueue } from '../transport/demand-queue.ts'
+import { FULL_RIGHTS, type RoleGuard } from '../roles/rights.ts'
+import { DialOnDemandQueue, ON_DEMAND_DIAL_TIMEOUT_MS } from '../transport/demand-queue.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import { type PeerRequest, peerErrorSchema } from './request.ts'
 
@@ -50,9 +50,9 @@ interface Pending {
 export class Rpc {
   private readonly transport: Transport
   private readonly scheduler: Scheduler
-  private readonly demand: DemandQueue
+  private readonly demand: DialOnDemandQueue
   private readonly logger: Logger
-  private readonly rights: Guard
+  private readonly rights: RoleGuard
   private readonly handlers = new Map<string, Handled>()
   private readonly pending = new Map<number, Pending>()
   private readonly serving = new Map<PeerId, number>()
@@ -62,12 +62,12 @@ export class Rpc {
   /** Writes the audit log entry of a request that declares `audit`. */
   audit: ((change: { who: string; action: string; subject: string }) => void) | undefined
 
-  constructor(transport: Transport, scheduler: Scheduler, logger: Logger, rights: Guard = FULL_RIGHTS) {
+  constructor(transport: Transport, scheduler: Scheduler, logger: Logger, rights: RoleGuard = FULL_RIGHTS) {
     this.transport = transport
     this.scheduler = scheduler
     this.logger = logger
     this.rights = rights
-    this.demand = new DemandQueue(transport, scheduler, 'rpc')
+    this.demand = new DialOnDemandQueue(transport, scheduler, 'rpc')
     transport.onMessage('rpc', (from, bytes) => this.receive(from, bytes))
     transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected') this.failAll(peer)
@@ -134,7 +134,7 @@ export class Rpc {
       const unreachable = (): void =>
         failed(new CodedError('net.peer_unreachable', { peer: this.nameOf(peer) }))
       const frame = encode({ kind: 'request', id, method, body })
-      const sent = this.demand.send(peer, frame, DEMAND_TIMEOUT_MS, unreachable)
+      const sent = this.demand.send(peer, frame, ON_DEMAND_DIAL_TIMEOUT_MS, unreachable)
       if (sent === 'full') failed(new CodedError('net.queue_full', { peer: this.nameOf(peer) }))
       else if (sent === 'disconnected') unreachable()
     })

@@ -1,15 +1,15 @@
 /** Every byte stream between two nodes begins with a header that names its kind. The router checks the sender's role and calls that kind's handler. */
 import type { Duplex } from 'node:stream'
 import type { PeerId } from '../../base/index.ts'
-import type { Guard } from '../roles/rights.ts'
+import type { RoleGuard } from '../roles/rights.ts'
 import type { Roles } from '../roles/role-table.ts'
 import type { ByteStreams } from '../transport/ports.ts'
-import { connectToLoopback, firstBytes, ignoreFailures, join } from './connect-ends.ts'
+import { connectToLoopback, ignoreStreamErrors, readFirstBytes, spliceConnections } from './connect-ends.ts'
 
 export const HEADER_CHARS = 16
 
 /** The status byte that begins the reply on a port-forwarding stream. */
-export const ANSWERS = { connected: 0, nothingListens: 1, unknown: 2, tooMany: 3 } as const
+export const STREAM_STATUS = { connected: 0, nothingListens: 1, unknown: 2, tooMany: 3 } as const
 
 export interface StreamKind {
   readonly name: string
@@ -22,10 +22,10 @@ type StreamHandler = (from: PeerId, stream: Duplex, header: string) => void | Pr
 
 export class StreamRouter implements Pick<ByteStreams, 'open'> {
   readonly open: ByteStreams['open']
-  private readonly rights: Guard
+  private readonly rights: RoleGuard
   private readonly routes = new Map<string | undefined, { kind: StreamKind; handler: StreamHandler }>()
 
-  constructor(streams: ByteStreams, rights: Guard) {
+  constructor(streams: ByteStreams, rights: RoleGuard) {
     this.rights = rights
     this.open = (...all) => streams.open(...all)
     streams.onStream((from, stream) => void this.route(from, stream))
@@ -40,25 +40,25 @@ export class StreamRouter implements Pick<ByteStreams, 'open'> {
   }
 
   private async route(from: PeerId, stream: Duplex): Promise<void> {
-    const header = (await firstBytes(stream, HEADER_CHARS))?.toString('latin1') ?? ''
+    const header = (await readFirstBytes(stream, HEADER_CHARS))?.toString('latin1') ?? ''
     const route = this.routes.get(header) ?? this.routes.get(undefined)
     // A stream cannot carry the reason for a refusal. The peer learns the reason from its next RPC request.
     if (route === undefined || this.rights.refusal(from, route.kind.roles) !== undefined)
-      return refuseStream(stream, ANSWERS.unknown)
+      return refuseStream(stream, STREAM_STATUS.unknown)
     await route.handler(from, stream, header)
   }
 }
 
 /** The other side closes the stream when it has read the answer. */
 export function refuseStream(stream: Duplex, answer: number): void {
-  ignoreFailures(stream).resume()
+  ignoreStreamErrors(stream).resume()
   if (!stream.destroyed) stream.end(Buffer.of(answer))
 }
 
 /** Sends the status byte and splices the stream to a loopback port. */
 export async function connectStream(stream: Duplex, port: number | undefined): Promise<void> {
   const socket = port === undefined ? undefined : await connectToLoopback(port)
-  if (socket === undefined) return refuseStream(stream, ANSWERS.nothingListens)
-  stream.write(Buffer.of(ANSWERS.connected))
-  join(stream, socket)
+  if (socket === undefined) return refuseStream(stream, STREAM_STATUS.nothingListens)
+  stream.write(Buffer.of(STREAM_STATUS.connected))
+  spliceConnections(stream, socket)
 }

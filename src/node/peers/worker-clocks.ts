@@ -8,13 +8,13 @@ import type { BootMs, Clock, PeerId } from '../../base/index.ts'
 import { type ClockReading, clockReadingSchema } from '../../task/index.ts'
 import { ALL } from '../roles/role-table.ts'
 import type { Transport } from '../transport/ports.ts'
-import { EMPTY, peerRequest } from './request.ts'
+import { EMPTY_BODY, peerRequest } from './request.ts'
 import type { Rpc } from './rpc.ts'
 
 export const READ_CLOCK = peerRequest('worker.clock', {
   roles: ALL,
   isIdempotent: true,
-  input: EMPTY,
+  input: EMPTY_BODY,
   // Version 0.1 sends no `wallMs`, which `wall-clocks.ts` uses.
   output: clockReadingSchema.extend({ wallMs: z.number().int().optional() }),
 })

@@ -4,7 +4,7 @@
  */
 
 import { type Clock, CodedError, type PeerId } from '../../base/index.ts'
-import { type AdminState, type Blocker, blockerOf, endOf } from '../../membership/index.ts'
+import { type AdminState, type Blocker, blockerOf, runningWorkBlockerOf } from '../../membership/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { GuestRules } from '../mesh/hooks.ts'
@@ -13,9 +13,9 @@ import type { StreamRouter } from '../peers/stream-router.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 
 /** The rules are polled at this interval, because orders, settings and tasks have no common change notification. */
-export const CHECK_MS = 200
+export const ACCESS_CHECK_MS = 200
 /** How long a check keeps the peer connection open. Spans several checks, so that one missed check does not close it. */
-export const WANTED_MS = 5000
+export const KEEP_CONNECTED_MS = 5000
 
 /** The error codes for each kind of access. */
 const ERRORS = {
@@ -60,7 +60,7 @@ export function refusalToUse(
 ): CodedError | undefined {
   const { remote, transport } = context
   if (!remote.remoteExecute || !remote.leaseGating) return new CodedError(ERRORS[use].offHere)
-  return barred(context, use, { user: transport.self, owner }, isOpen)
+  return refusalByAdminOrder(context, use, { user: transport.self, owner }, isOpen)
 }
 
 /** The error, if any, that forbids `user` to access this machine. */
@@ -71,19 +71,21 @@ export function refusalToServe(
   isOpen: boolean,
 ): CodedError | undefined {
   const { remote, transport, nameOf } = context
-  const order = barred(context, use, { user, owner: transport.self }, isOpen)
+  const order = refusalByAdminOrder(context, use, { user, owner: transport.self }, isOpen)
   if (order !== undefined || remote.lends) return order
   return new CodedError(ERRORS[use].notLent, { node: nameOf(transport.self) })
 }
 
 /** Checks the admin orders about both nodes. If `owner` is in maintenance, an open access may continue until the drain deadline, like a task. */
-export function barred(
+export function refusalByAdminOrder(
   { adminState, clock, nameOf }: Omit<RuleContext, 'remote'>,
   use: keyof typeof ERRORS,
   { user, owner }: { readonly user: PeerId; readonly owner: PeerId },
   isOpen: boolean,
 ): CodedError | undefined {
-  const ofOwner = isOpen ? endOf(adminState(owner), clock.wall()) : blockerOf(adminState(owner))
+  const ofOwner = isOpen
+    ? runningWorkBlockerOf(adminState(owner), clock.wall())
+    : blockerOf(adminState(owner))
   if (ofOwner !== undefined)
     return new CodedError(ERRORS[use].barred, { node: nameOf(owner), how: HOW[ofOwner] })
   const ofUser = blockerOf({ ...adminState(user), maintenance: undefined })

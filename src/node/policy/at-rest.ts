@@ -6,34 +6,34 @@
 import { resolve } from 'node:path'
 import { SystemClock } from '../../base/index.ts'
 import type { SettingsOwner } from '../../base/values/index.ts'
-import { changeLend } from '../config/index.ts'
-import { configAtRest } from '../config/load-config.ts'
+import { updateLendSetting } from '../config/index.ts'
+import { loadOfflineConfig } from '../config/load-config.ts'
 import type { LendView, SwitchesView, SwitchRequest } from '../control/index.ts'
-import { checkFolder } from '../data-dir/folder-access.ts'
+import { checkDataDirAccess } from '../data-dir/folder-access.ts'
 import { loadIdentity } from '../identity/index.ts'
 import { Switches } from './switches.ts'
 
 /** @throws CodedError `store.absent`, `store.no_access`, `config.*`, … */
-export async function lendAtRest(
+export async function lendWhileStopped(
   options: { dataDir: string; on: boolean | undefined },
   features: readonly SettingsOwner[],
 ): Promise<LendView> {
   const dataDir = await checked(options.dataDir, 'lend', options.on)
-  const config = configAtRest(dataDir, features)
+  const config = loadOfflineConfig(dataDir, features)
   new Switches(dataDir, config).useRemote(
-    changeLend(dataDir, options.on, () => configAtRest(dataDir, features)),
+    updateLendSetting(dataDir, options.on, () => loadOfflineConfig(dataDir, features)),
   )
   return config.remote
 }
 
-/** @throws CodedError as `lendAtRest`, and `switch.*` */
-export async function switchAtRest(
+/** @throws CodedError as `lendWhileStopped`, and `switch.*` */
+export async function switchWhileStopped(
   folder: string,
   { change }: SwitchRequest,
   features: readonly SettingsOwner[],
 ): Promise<SwitchesView> {
   const dataDir = await checked(folder, change ? `switch ${change.name}` : 'switch', change?.on)
-  const switches = new Switches(dataDir, configAtRest(dataDir, features))
+  const switches = new Switches(dataDir, loadOfflineConfig(dataDir, features))
   if (change !== undefined) {
     switches.turn(change.name, change.on)
     switches.save()
@@ -44,7 +44,7 @@ export async function switchAtRest(
 async function checked(folder: string, command: string, on: boolean | undefined): Promise<string> {
   const dataDir = resolve(folder)
   const isReading = on === undefined
-  checkFolder(dataDir, { command: isReading ? command : `${command} ${on ? 'on' : 'off'}`, isReading })
+  checkDataDirAccess(dataDir, { command: isReading ? command : `${command} ${on ? 'on' : 'off'}`, isReading })
   await loadIdentity(dataDir, new SystemClock().wall())
   return dataDir
 }

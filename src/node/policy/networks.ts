@@ -2,10 +2,10 @@
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
-import { isLoopback, isWildcard, valueFrom } from '../../base/values/index.ts'
+import { isLoopback, isWildcard, parseValueOrThrow } from '../../base/values/index.ts'
 import { endpointOf, isOverlayAddress, type MeshNetwork, sharesNetwork, tcpAddress } from '../../net/index.ts'
 import { type OwnInterface, ownInterfaces } from '../../net/interfaces/index.ts'
-import { memberAddressOf, SETTINGS, type WholeConfig, writeSettings } from '../config/index.ts'
+import { parseMemberAddress, SETTINGS, type WholeConfig, writeSettings } from '../config/index.ts'
 import type { AllowRequest, AllowView } from '../control/views/allow-view.ts'
 import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
 import type { MemberSearch } from '../members/member-search.ts'
@@ -48,7 +48,7 @@ interface UnusedOverlay {
   readonly isOptional: boolean
 }
 
-export class Networks {
+export class AllowedNetworks {
   private readonly init: NetworksInit
 
   constructor(init: NetworksInit) {
@@ -58,8 +58,8 @@ export class Networks {
   /** Adds to `peer.on` and `peer.addresses`, here and in `populi.toml`. @throws CodedError `input.invalid`, `task.no_such_node`, `config.*` */
   async allow(request: AllowRequest): Promise<AllowView> {
     const { dataDir, config, readConfig, apply } = this.init
-    const peerOn = this.withInterfaces(valueFrom(SETTINGS.peerOn.kind, '--on', request.on))
-    const given = valueFrom(SETTINGS.memberAddresses.kind, '--peer-address', request.addresses)
+    const peerOn = this.withInterfaces(parseValueOrThrow(SETTINGS.peerOn.kind, '--on', request.on))
+    const given = parseValueOrThrow(SETTINGS.memberAddresses.kind, '--peer-address', request.addresses)
     const memberAddresses = this.withAddresses(given)
     const changed = {
       ...(peerOn.join() !== config.peerOn.join() && { [SETTINGS.peerOn.key]: peerOn }),
@@ -145,17 +145,17 @@ export class Networks {
     })
     if (added.length === 0) return config.peerOn
     const kept = config.peerOn.length > 0 ? config.peerOn : hostsToKeep(config)
-    return valueFrom(SETTINGS.peerOn.kind, '--on', [...new Set([...kept, ...added])])
+    return parseValueOrThrow(SETTINGS.peerOn.kind, '--on', [...new Set([...kept, ...added])])
   }
 
   /** New addresses of a machine replace those that were given for it before. */
   private withAddresses(given: readonly string[]): readonly string[] {
     const { config, registry, identity } = this.init
-    const names = given.map((entry) => memberAddressOf(entry).name)
+    const names = given.map((entry) => parseMemberAddress(entry).name)
     const others = registry.names().filter((name) => name !== identity.nodeId)
     for (const name of names) if (!others.includes(name as NodeId)) throw noSuchNode(name, others)
     return [
-      ...config.memberAddresses.filter((entry) => !names.includes(memberAddressOf(entry).name)),
+      ...config.memberAddresses.filter((entry) => !names.includes(parseMemberAddress(entry).name)),
       ...given,
     ]
   }

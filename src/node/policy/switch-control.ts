@@ -9,14 +9,14 @@ import {
   type SwitchRequest,
 } from '../control/views/switch-view.ts'
 import type { EventSink } from '../events/node-events.ts'
-import type { Guard } from '../roles/rights.ts'
+import type { RoleGuard } from '../roles/rights.ts'
 import { SWITCH_ORDER, SwitchOrders, type SwitchOrdersInit } from './switch-orders.ts'
 import type { Switches, SwitchOrder } from './switches.ts'
 
 export interface SwitchControlInit extends Omit<SwitchOrdersInit, 'known' | 'obey'> {
   readonly self: NodeId
   readonly switches: Switches
-  readonly rights: Guard
+  readonly rights: RoleGuard
   readonly events: EventSink
   readonly audit: Pick<Audit, 'record'>
   /** Propagates the switch states to placement, the worker and the other machines. */

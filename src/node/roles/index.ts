@@ -1,3 +1,3 @@
 /** node/roles: defines and enforces which role may send which message. */
-export { type Guard, Rights } from './rights.ts'
-export { ADMIN, ALL, GIVES, ROLE_TABLE, type Roles, RUNS } from './role-table.ts'
+export { Rights, type RoleGuard } from './rights.ts'
+export { ADMIN, ALL, EXECUTING_ROLES, ROLE_TABLE, type Roles, SUBMITTING_ROLES } from './role-table.ts'

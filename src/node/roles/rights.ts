@@ -3,10 +3,10 @@ import { CodedError, type PeerId, type Role } from '../../base/index.ts'
 import type { Roles } from './role-table.ts'
 
 /** The subset of `Rights` for the parts that receive messages. */
-export type Guard = Pick<Rights, 'refusal' | 'refusalHere'>
+export type RoleGuard = Pick<Rights, 'refusal' | 'refusalHere'>
 
 /** A guard that allows everything, as if all machines were admins. */
-export const FULL_RIGHTS: Guard = { refusal: () => undefined, refusalHere: () => undefined }
+export const FULL_RIGHTS: RoleGuard = { refusal: () => undefined, refusalHere: () => undefined }
 
 interface RightsInit {
   readonly self: PeerId

@@ -18,9 +18,9 @@ export type Roles = readonly Role[]
 export const ALL: Roles = ['admin', 'worker', 'submitter']
 export const ADMIN: Roles = ['admin']
 /** The roles that run commands. */
-export const RUNS: Roles = ['admin', 'worker']
+export const EXECUTING_ROLES: Roles = ['admin', 'worker']
 /** The roles that submit commands. */
-export const GIVES: Roles = ['admin', 'submitter']
+export const SUBMITTING_ROLES: Roles = ['admin', 'submitter']
 
 /** Long-lived streams of messages between two nodes. Only admins keep the authority's log. */
 const protocol = {
@@ -38,28 +38,28 @@ const gossip = {
 
 /** Messages about one task. */
 const task = {
-  remote_task_envelope: GIVES,
-  remote_task_renewed: GIVES,
-  remote_task_output_ack: GIVES,
-  remote_task_input: GIVES,
-  remote_task_keys: GIVES,
-  remote_task_window: GIVES,
-  remote_task_result_ack: GIVES,
-  remote_task_cancel: GIVES,
-  remote_task_bind: GIVES,
-  remote_task_ack: RUNS,
-  remote_task_started: RUNS,
-  remote_task_renew: RUNS,
-  remote_task_output: RUNS,
-  remote_task_input_read: RUNS,
-  remote_task_files: RUNS,
-  remote_task_result: RUNS,
+  remote_task_envelope: SUBMITTING_ROLES,
+  remote_task_renewed: SUBMITTING_ROLES,
+  remote_task_output_ack: SUBMITTING_ROLES,
+  remote_task_input: SUBMITTING_ROLES,
+  remote_task_keys: SUBMITTING_ROLES,
+  remote_task_window: SUBMITTING_ROLES,
+  remote_task_result_ack: SUBMITTING_ROLES,
+  remote_task_cancel: SUBMITTING_ROLES,
+  remote_task_bind: SUBMITTING_ROLES,
+  remote_task_ack: EXECUTING_ROLES,
+  remote_task_started: EXECUTING_ROLES,
+  remote_task_renew: EXECUTING_ROLES,
+  remote_task_output: EXECUTING_ROLES,
+  remote_task_input_read: EXECUTING_ROLES,
+  remote_task_files: EXECUTING_ROLES,
+  remote_task_result: EXECUTING_ROLES,
 } as const satisfies Record<TaskMessage['type'], Roles>
 
 /** Commands of the authority's log. The state machine checks who holds a lease. */
 const command = {
   'session.open': ALL,
-  'lease.grant': GIVES,
+  'lease.grant': SUBMITTING_ROLES,
   'lease.renew': ALL,
   'lease.release': ALL,
   'lease.revoke': ADMIN,
@@ -83,7 +83,7 @@ const command = {
   'schedule.run': ADMIN,
   'schedule.cancel': ADMIN,
   /** Only for a scheduled run that the leader has assigned to the sender. */
-  'schedule.lease': RUNS,
+  'schedule.lease': EXECUTING_ROLES,
 } as const satisfies Record<ClientCommand['type'], Roles>
 
 /** The roles that may issue each admin order. `own …` is an order about the issuer itself, which is how a machine leaves the mesh. */

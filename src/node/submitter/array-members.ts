@@ -6,20 +6,20 @@
 import { LIMITS, type NodeId, type TaskId, toCodedError } from '../../base/index.ts'
 import type { SubmitterEvent } from '../../task/index.ts'
 import {
-  hasPlace,
-  isArrayAtWork,
+  hasMembersToCreate,
+  isArrayRunning,
   isHeld,
-  makesMore,
+  isPastPlacement,
   memberId,
   positionOf,
   type TaskRecord,
 } from '../../task/index.ts'
 import { sleep } from '../transport/ports.ts'
 import { stateText } from './explaining.ts'
-import { memberOf } from './member-task.ts'
+import { buildArrayMemberTask } from './member-task.ts'
 import type { NewTask } from './new-task.ts'
-import type { MemberKind } from './placing.ts'
-import { AT_ONCE_ON_SMALL_MESH, asFiller, memberKindOf } from './placing.ts'
+import type { MemberReservation } from './placing.ts'
+import { AT_ONCE_ON_SMALL_MESH, asFiller, chooseMemberReservation } from './placing.ts'
 import type { Submission } from './submission.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
@@ -28,14 +28,14 @@ const SPACE_AGAIN_MS = 1000
 /** The weight of the newest sample in the moving average of how long an array member occupies its core. */
 const NEWEST_WEIGHT = 0.2
 
-export interface Tasks {
+export interface SubmissionTable {
   get(id: TaskId): Submission | undefined
   submitWork(task: NewTask): Submission
 }
 
 export class ArrayMembers {
   private readonly context: SubmitterContext
-  private readonly tasks: Tasks
+  private readonly tasks: SubmissionTable
   private readonly array: Submission
   private readonly self: NodeId
   private readonly members = new Set<Submission>()
@@ -43,7 +43,7 @@ export class ArrayMembers {
   private awaited: Submission | undefined
   private pace: { readonly meanMs: number; readonly lastEndAt: number } | undefined
 
-  constructor(context: SubmitterContext, tasks: Tasks, array: Submission, self: NodeId) {
+  constructor(context: SubmitterContext, tasks: SubmissionTable, array: Submission, self: NodeId) {
     this.context = context
     this.tasks = tasks
     this.array = array
@@ -68,7 +68,7 @@ export class ArrayMembers {
   async drive(known: readonly TaskId[]): Promise<void> {
     const { array } = this
     const last = Math.max(-1, ...known.map((id) => positionOf(array.task.taskId, id)))
-    while (!array.isEnded && !isArrayAtWork(this.record)) await array.nextChange()
+    while (!array.isEnded && !isArrayRunning(this.record)) await array.nextChange()
     if (array.isEnded) return
     for (let next = this.record.array?.next ?? 0; next <= last; next++) array.handle({ type: 'member-made' })
     for (const position of this.record.array?.open ?? []) void this.make(position, this.kindOfNext())
@@ -91,12 +91,16 @@ export class ArrayMembers {
     this.isMaking = true
     while (
       (this.record.folder?.unfetched?.expected ?? 0) >= LIMITS.undownloadedMembersMax &&
-      makesMore(this.record, context.clock.wall()) &&
+      hasMembersToCreate(this.record, context.clock.wall()) &&
       !context.isStopped()
     )
       await sleep(context.scheduler, SPACE_AGAIN_MS)
-    let kind: MemberKind | undefined
-    while (!context.isStopped() && makesMore(this.record, context.clock.wall()) && !this.hasWaitingMember()) {
+    let kind: MemberReservation | undefined
+    while (
+      !context.isStopped() &&
+      hasMembersToCreate(this.record, context.clock.wall()) &&
+      !this.hasWaitingMember()
+    ) {
       const { open = [], next = 0, atOnce } = this.record.array ?? {}
       // Re-evaluate after a folder scan, which takes long enough for the mesh to change.
       if (kind === undefined || this.record.folder?.followsChanges === true) kind = this.kindOfNext()
@@ -108,8 +112,8 @@ export class ArrayMembers {
     if (this.record.array?.open.length === 0) array.handle({ type: 'members-checked' })
   }
 
-  private kindOfNext(): MemberKind {
-    return memberKindOf(this.record, this.context.coresFor)
+  private kindOfNext(): MemberReservation {
+    return chooseMemberReservation(this.record, this.context.coresFor)
   }
 
   /** Ignores members that wait for a retry or for a specific machine, because they do not indicate a lack of capacity. */
@@ -117,7 +121,7 @@ export class ArrayMembers {
     if (this.record.array?.atOnce !== undefined) return false
     for (const member of this.members) {
       const { record } = member.task
-      if (hasPlace(record) || isHeld(record) || record.returnsTo !== undefined) continue
+      if (isPastPlacement(record) || isHeld(record) || record.returnsTo !== undefined) continue
       if (this.awaited !== member) void this.fillAfter(member)
       return true
     }
@@ -132,7 +136,7 @@ export class ArrayMembers {
   }
 
   /** Resolves when the array member exists or its creation has failed. */
-  private async make(position: number, kind: MemberKind): Promise<void> {
+  private async make(position: number, kind: MemberReservation): Promise<void> {
     const member = await this.memberAt(position, kind === 'filler')
     if (member !== undefined) void this.follow(position, member)
   }
@@ -175,7 +179,7 @@ export class ArrayMembers {
           : folder?.git
         if (this.record.cancelRequested) return 'the array was cancelled'
         known = this.tasks.submitWork(
-          memberOf(isFiller ? asFiller(this.record) : this.record, position, git, this.self),
+          buildArrayMemberTask(isFiller ? asFiller(this.record) : this.record, position, git, this.self),
         )
       } catch (thrown) {
         const { code, message } = toCodedError(thrown)
@@ -208,7 +212,7 @@ function endOf(
 }
 
 /** Counts an array's running members and those bound to an unreachable machine, with a status text about the latter. */
-export function membersNow(
+export function countArrayMembers(
   array: TaskId,
   unfinished: readonly Submission[],
 ): { readonly running: number; readonly away: number; readonly awayText: string } {

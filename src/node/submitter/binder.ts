@@ -6,7 +6,7 @@
 import type { PeerId } from '../../base/index.ts'
 import { hasUnreliableClock } from '../../membership/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
-import { type Binding, bindCauseOf, isPlacedAnew, type TaskRecord } from '../../task/index.ts'
+import { type Binding, bindCauseOf, needsNewPlacement, type TaskRecord } from '../../task/index.ts'
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
@@ -47,7 +47,7 @@ interface BinderParts {
   readonly submitter: { unfinished(): readonly Submission[] }
 }
 
-export class Binder {
+export class TaskBinder {
   private readonly init: BinderInit
   private readonly node: BinderParts
   private readonly startedAt: number
@@ -178,7 +178,7 @@ export class Binder {
 
   private hasOtherNode(record: TaskRecord, worker: PeerId): boolean {
     const runsNothing = this.node.rights.role === 'submitter' || this.init.config.runsNoCommands === true
-    if (record.fallback === 'local' && !isPlacedAnew(record, { runsNothing })) return true
+    if (record.fallback === 'local' && !needsNewPlacement(record, { runsNothing })) return true
     return this.node.queue.mayRunOn(record, (peer) => peer !== worker && this.isThere(peer))
   }
 

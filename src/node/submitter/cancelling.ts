@@ -1,9 +1,9 @@
 /** `populi cancel`: cancels a task and waits for it to end, unless its worker is unreachable. */
 import { CodedError } from '../../base/index.ts'
-import { isArrayAtWork, memberId } from '../../task/index.ts'
+import { isArrayRunning, memberId } from '../../task/index.ts'
 import type { CancelOptions } from '../control/views/task-view.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { Tasks } from './array-members.ts'
+import type { SubmissionTable } from './array-members.ts'
 import type { Submission } from './submission.ts'
 
 const POLL_MS = 100
@@ -11,7 +11,7 @@ const POLL_MS = 100
 const ORDERLY_MS = 3000
 
 interface CancelContext {
-  readonly tasks: Pick<Tasks, 'get'>
+  readonly tasks: Pick<SubmissionTable, 'get'>
   readonly scheduler: Scheduler
   readonly stopGraceMs: number
 }
@@ -44,7 +44,7 @@ export async function cancelAndWait(
 }
 
 function openMembers(tasks: CancelContext['tasks'], { task: { record } }: Submission): readonly Submission[] {
-  const positions = isArrayAtWork(record) ? (record.array?.open ?? []) : []
+  const positions = isArrayRunning(record) ? (record.array?.open ?? []) : []
   const members = positions.flatMap((position) => tasks.get(memberId(record.taskId, position)) ?? [])
   return members.filter(({ isEnded }) => !isEnded)
 }

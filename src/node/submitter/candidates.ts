@@ -2,13 +2,13 @@
  * The nodes of the mesh as candidates for placement, from membership, links, admin orders and each node's own record.
  */
 
-import type { Amount, GpuKind } from '../../base/index.ts'
+import type { GpuKind, ResourceAmount } from '../../base/index.ts'
 import {
+  addAmounts,
   GPU_KINDS,
   LIMITS,
   NO_AMOUNT,
   type PeerId,
-  plus,
   REASONS,
   type Reason,
   type Resources,
@@ -22,17 +22,17 @@ import {
   type MemberView,
   type NodeRecord,
 } from '../../membership/index.ts'
-import type { Candidate, Capacity, Machine, Sleep, Surface } from '../../placement/index.ts'
+import type { Candidate, Capacity, Machine, MachineSleepState, Surface } from '../../placement/index.ts'
 import { gpusOfRecord } from '../devices/recorded-gpu.ts'
-import { EVERY_DEVICE_OF } from '../devices/withheld-devices.ts'
+import { ALL_DEVICES_PLACEHOLDER } from '../devices/withheld-devices.ts'
 import type { LinkState } from '../members/link-watch.ts'
 import type { TraitTable } from '../members/trait-table.ts'
 import { shortPeer } from '../worker/reservations.ts'
 
 /** The offline machines that can be woken. */
-export interface Sleepers {
+export interface WakeableMachines {
   /** `record` describes the machine when idle, and survives a restart of this node. */
-  of(peer: PeerId): { readonly sleep: Sleep; readonly record: NodeRecord } | undefined
+  of(peer: PeerId): { readonly sleep: MachineSleepState; readonly record: NodeRecord } | undefined
   /** Called repeatedly while work waits for the machine. */
   want(peer: PeerId): void
 }
@@ -56,7 +56,7 @@ export interface MeshFacts {
   readonly isOutdated: (peer: PeerId) => boolean
   readonly isSubmitter: (peer: PeerId) => boolean
   readonly hasWorkerRole: (peer: PeerId) => boolean
-  readonly sleepers?: Sleepers | undefined
+  readonly sleepers?: WakeableMachines | undefined
   readonly traits?: Pick<TraitTable, 'gpuKindsOf'> | undefined
 }
 
@@ -114,7 +114,7 @@ function guestBlocker(record: NodeRecord | undefined, { self, isSubmitter }: Mes
     : (knownReason(refusal.reason) ?? 'sandbox_refused')
 }
 
-const amountOf = (recorded: { cores: number; memory_mib: number } | null | undefined): Amount => ({
+const amountOf = (recorded: { cores: number; memory_mib: number } | null | undefined): ResourceAmount => ({
   cores: recorded?.cores ?? 0,
   memoryMib: recorded?.memory_mib ?? 0,
 })
@@ -130,7 +130,7 @@ function capacityOf(record: NodeRecord, self: PeerId | undefined): Capacity | un
     isCounted: typeof capacity?.cores === 'number',
     total: { ...amountOf(capacity), cores },
     otherUse: amountOf(other_use),
-    reserved: others.map(amountOf).reduce((sum, one) => plus(sum, one), NO_AMOUNT),
+    reserved: others.map(amountOf).reduce((sum, one) => addAmounts(sum, one), NO_AMOUNT),
     overbooked: NO_AMOUNT,
     reservingTasks: tasksIn(others),
     plainTasks: Math.max(0, (record.running_tasks ?? 0) - tasksIn(all)),
@@ -157,7 +157,7 @@ export function machineOf(record: NodeRecord): Machine {
   const { capabilities } = record
   const gpus = gpusOfRecord(record).map((gpu) => ({ ...gpu, reason: knownReason(gpu.reason) }))
   const problemOf = (kind: GpuKind): Reason | undefined =>
-    knownReason(record.gpus_withheld?.find(({ uuid }) => uuid === EVERY_DEVICE_OF[kind])?.reason)
+    knownReason(record.gpus_withheld?.find(({ uuid }) => uuid === ALL_DEVICES_PLACEHOLDER[kind])?.reason)
   const has = (kind: GpuKind): boolean =>
     gpus.some((gpu) => gpu.kind === kind) ||
     problemOf(kind) !== undefined ||

@@ -2,7 +2,7 @@
 
 import type { Clock, PeerId, TaskId } from '../../base/index.ts'
 import { LIMITS, reservationOf } from '../../base/index.ts'
-import type { Waiting } from '../../placement/index.ts'
+import type { TaskAwaitingPlacement } from '../../placement/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { CLAIM, CLAIM_POLL_MS, type Claim } from '../worker/reservations.ts'
@@ -30,7 +30,7 @@ interface ClaimsInit {
   readonly changed: () => void
 }
 
-export class Claims {
+export class CapacityClaims {
   private readonly init: ClaimsInit
   private readonly lines = new Map<PeerId, Line>()
   private claimers: readonly Claimer[] = []
@@ -45,7 +45,10 @@ export class Claims {
   }
 
   /** @param unplaced the tasks that a queue scan could not place, in queue order. */
-  scanned(unplaced: readonly Waiting[], linesFor: (one: Waiting) => readonly PeerId[]): void {
+  scanned(
+    unplaced: readonly TaskAwaitingPlacement[],
+    linesFor: (one: TaskAwaitingPlacement) => readonly PeerId[],
+  ): void {
     const now = this.init.clock.wall()
     this.claimers = unplaced.flatMap((one) => {
       const { task, priority, waitedMs } = one
@@ -108,9 +111,9 @@ export class Claims {
       const ready = await this.init.rpc.request(peer, CLAIM, line, 2 * CLAIM_POLL_MS).catch(() => undefined)
       if (this.lines.get(peer) !== line) return
       if (ready === undefined) return void this.lines.delete(peer)
-      const isUpdate = ready.join() !== line.ready.join()
+      const isNew = ready.join() !== line.ready.join()
       line.ready = ready
-      if (isUpdate) this.init.changed()
+      if (isNew) this.init.changed()
     } while (this.lines.get(peer) === line)
   }
 }

@@ -1,19 +1,19 @@
 /** Describes a task's state to the user in one sentence. */
 
 import { REASONS, unreachable } from '../../base/index.ts'
-import { momentText, sizeOfRanges } from '../../base/values/index.ts'
+import { formatLocalTime, sizeOfRanges } from '../../base/values/index.ts'
 import type { PlacementPlan } from '../../placement/index.ts'
-import { BIND_CAUSES, holdOf, machinesText, type TaskRecord } from '../../task/index.ts'
+import { BIND_CAUSES, formatGroupMachines, holdOf, type TaskRecord } from '../../task/index.ts'
 import type { ExplanationView } from '../control/views/explanation-view.ts'
 
 export function stateText(record: TaskRecord): string {
   const { state, attempt, error, fallback, cancelRequested, history } = record
-  const node = attempt?.nodeId ?? (machinesText(record) || 'an unknown node')
+  const node = attempt?.nodeId ?? (formatGroupMachines(record) || 'an unknown node')
   const why = record.reason === undefined ? '' : `: ${REASONS[record.reason]?.sentence ?? record.reason}`
   const away = attempt?.awaySinceUnixMs
   if (away !== undefined && (state === 'offered' || state === 'running')) {
     const next = cancelRequested ? 'ends' : 'gets its result'
-    return `is bound to ${node}, which has been out of reach since ${momentText(away)}, and ${next} when ${node} is back${whyBound(record)}`
+    return `is bound to ${node}, which has been out of reach since ${formatLocalTime(away)}, and ${next} when ${node} is back${whyBound(record)}`
   }
   switch (state) {
     case 'queued':

@@ -2,13 +2,13 @@
 import { LIMITS, pickLauncher, type TaskId } from '../../base/index.ts'
 import { membershipOf, type TaskRecord } from '../../task/index.ts'
 import type { Submission } from './submission.ts'
-import type { Report } from './task-reader.ts'
+import type { RunEventListener } from './task-reader.ts'
 
 /** @returns `undefined` for a task that is not part of a group. */
-export function memberReader(
+export function createRankOutputReader(
   { work, on }: TaskRecord,
   find: (id: TaskId) => Submission | undefined,
-): Report | undefined {
+): RunEventListener | undefined {
   const membership = membershipOf(work)
   if (membership === undefined) return undefined
   const lines = { stdout: new LabelledLines(`[${on}] `), stderr: new LabelledLines(`[${on}] `) }

@@ -9,7 +9,7 @@ import { checkRequestedNode } from './placing.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
 /** @param existing resolves user input to a node name. @throws CodedError `task.not_for_groups`, `task.no_such_node`, `input.invalid` */
-export function acceptedGroup(
+export function validateGroupRequest(
   request: RunRequest,
   known: readonly string[],
   existing: (typed: string) => string,
@@ -55,7 +55,7 @@ export function groupFields(request: RunRequest): Partial<NewTask> {
   }
 }
 
-export function memberTask({ rankCommand }: SubmitterContext, group: TaskRecord, rank: number): NewTask {
+export function buildRankTask({ rankCommand }: SubmitterContext, group: TaskRecord, rank: number): NewTask {
   const { attached, deadlineUnixMs, folder, name = nameOfWork(group.work) } = group
   const members = membersOf(group)
   const { taskId, nodeId: on } = present(members[rank], 'a member')

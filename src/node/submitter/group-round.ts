@@ -4,17 +4,17 @@ import { LIMITS, present, toCodedError } from '../../base/index.ts'
 import {
   blockerOfMember,
   type GroupMember,
+  isInInterruptGracePeriod,
   isInRound,
-  maySave,
   membersOf,
+  type RankStatusAnswer,
   type RoundBlocker,
-  type SeatAnswer,
   type TaskRecord,
 } from '../../task/index.ts'
 import { sleep } from '../transport/ports.ts'
 import { askSeat, LEAD_SEAT } from '../worker/group-seat.ts'
-import type { Tasks } from './array-members.ts'
-import { memberTask } from './group-request.ts'
+import type { SubmissionTable } from './array-members.ts'
+import { buildRankTask } from './group-request.ts'
 import type { Submission } from './submission.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
@@ -25,7 +25,7 @@ const PAUSE_MS_MAX = 500
 /** @param isRecovered the group comes from the journal. */
 export async function driveGroup(
   context: SubmitterContext,
-  tasks: Tasks,
+  tasks: SubmissionTable,
   group: Submission,
   isRecovered: boolean,
 ): Promise<void> {
@@ -38,12 +38,12 @@ export async function driveGroup(
 
 class GroupRound {
   private readonly context: SubmitterContext
-  private readonly tasks: Tasks
+  private readonly tasks: SubmissionTable
   private readonly group: Submission
   private readonly made = new Map<GroupMember, Submission>()
   private pauseMs = PAUSE_MS_MIN
 
-  constructor(context: SubmitterContext, tasks: Tasks, group: Submission) {
+  constructor(context: SubmitterContext, tasks: SubmissionTable, group: Submission) {
     this.context = context
     this.tasks = tasks
     this.group = group
@@ -96,7 +96,10 @@ class GroupRound {
       const next = states.every(isSeated) ? missing.shift() : undefined
       const first = answers.get(present(ranks[0], 'rank 0'))
       if (next !== undefined) {
-        this.made.set(next, this.tasks.submitWork(memberTask(this.context, this.record, ranks.indexOf(next))))
+        this.made.set(
+          next,
+          this.tasks.submitWork(buildRankTask(this.context, this.record, ranks.indexOf(next))),
+        )
         this.pauseMs = PAUSE_MS_MIN
       } else if (first?.state === 'agreed' && states.every((state) => state === 'agreed'))
         return void this.group.handle({ type: 'round-agreed', meeting: first.meeting })
@@ -104,14 +107,14 @@ class GroupRound {
     }
   }
 
-  private async ask(): Promise<ReadonlyMap<GroupMember, SeatAnswer | undefined>> {
+  private async ask(): Promise<ReadonlyMap<GroupMember, RankStatusAnswer | undefined>> {
     const askOne = async (member: GroupMember) =>
       [member, await askSeat(this.context.rpc, LEAD_SEAT, member)] as const
     return new Map(await Promise.all(Array.from(this.made.keys(), askOne)))
   }
 
   private blockerIn(
-    answers: ReadonlyMap<GroupMember, SeatAnswer | undefined>,
+    answers: ReadonlyMap<GroupMember, RankStatusAnswer | undefined>,
     heardAt: Map<GroupMember, number>,
   ): RoundBlocker | undefined {
     const now = this.context.scheduler.now()
@@ -147,13 +150,13 @@ class GroupRound {
   private async followCancel(): Promise<void> {
     while (!this.group.isEnded && !this.record.cancelRequested) await this.group.nextChange()
     this.cancel()
-    while (!this.group.isEnded && maySave(this.record)) await this.group.nextChange()
+    while (!this.group.isEnded && isInInterruptGracePeriod(this.record)) await this.group.nextChange()
     this.cancel()
   }
 
   private cancel(): void {
     for (const submission of this.made.values())
-      if (maySave(this.record)) submission.interrupt()
+      if (isInInterruptGracePeriod(this.record)) submission.interrupt()
       else submission.cancel()
   }
 
@@ -169,5 +172,5 @@ class GroupRound {
   }
 }
 
-const isSeated = (state: SeatAnswer['state'] | undefined): boolean =>
+const isSeated = (state: RankStatusAnswer['state'] | undefined): boolean =>
   state === 'preparing' || state === 'agreed'

@@ -7,7 +7,7 @@ import type { Scheduler } from '../transport/ports.ts'
 /** The batching window: too short for the delay to matter, yet a busy worker ends ten tasks in it. */
 const COLLECT_MS = 10
 
-export class LeaseReturns {
+export class LeaseReleaseBatcher {
   private readonly scheduler: Scheduler
   private readonly waiting: (() => void)[] = []
 

@@ -5,7 +5,7 @@
 
 import { CodedError, LIMITS, MiB, present, type TaskId } from '../../base/index.ts'
 import {
-  labelAt,
+  arrayMemberLabelAt,
   memberId,
   type OutputLog,
   type OutputLogs,
@@ -18,7 +18,7 @@ import { type Scheduler, sleep } from '../transport/ports.ts'
 import { stateText } from './explaining.ts'
 import { LabelledLines } from './group-output.ts'
 import type { Submission } from './submission.ts'
-import { readOn } from './task-log-reader.ts'
+import { readNextLogPart } from './task-log-reader.ts'
 
 /** How often a reader polls for an array member that has not been created yet. */
 const POLL_MS = 50
@@ -39,7 +39,7 @@ export const arrayOfLog = (key: string): TaskId | undefined =>
 /** The line appended to the output of a failed array member. */
 function failureNotice(array: TaskRecord, member: TaskRecord): Uint8Array {
   if (member.state !== 'failed') return new Uint8Array()
-  const label = labelAt(present(array.array, 'an array'), positionOf(array.taskId, member.taskId))
+  const label = arrayMemberLabelAt(present(array.array, 'an array'), positionOf(array.taskId, member.taskId))
   return Buffer.from(`populi: member ${label} ${stateText(member).split('\n')[0]}\n`)
 }
 
@@ -48,7 +48,7 @@ export const hasMemberOutput = (member: TaskRecord): boolean =>
 
 type Report = (event: LogEvent) => Promise<void>
 
-export class MemberOutput {
+export class ArrayMemberOutput {
   private readonly logs: OutputLogs
   private readonly scheduler: Scheduler
   private readonly find: (id: TaskId) => Submission | undefined
@@ -86,7 +86,7 @@ export class MemberOutput {
       const { shard, offset } = await this.placeFor(array.taskId, position, end - begin + notice.length)
       const to = await this.logs.open(shardKey(array.taskId, shard))
       for (let at = begin; at < end; ) {
-        at = await readOn(from, at, end, async (event) => {
+        at = await readNextLogPart(from, at, end, async (event) => {
           writes.push(event.type === 'output' ? to.append(event.stream, event.chunk) : to.skip(event.bytes))
         })
         if (at - begin > MiB) await Promise.all(writes.splice(0))
@@ -127,7 +127,7 @@ export class MemberOutput {
       if (signal.aborted) throw new CodedError('node.stopping')
       if (position >= arrayNow().next) return
       const hasLabels = labels === true || arrayNow().machines !== undefined
-      const lines = hasLabels ? labelled(labelAt(arrayNow(), position), report) : undefined
+      const lines = hasLabels ? labelled(arrayMemberLabelAt(arrayNow(), position), report) : undefined
       const at = await this.readKnown(whole, position, follow, lines?.report ?? report, signal)
       const entry = at === undefined ? undefined : await index.find(position)
       if (at !== undefined && entry !== undefined)
@@ -153,7 +153,7 @@ export class MemberOutput {
         outputEndOf(task.record) > 0 || task.record.attempts > 1 ? await member.log(undefined) : undefined
       const end = log?.end ?? 0
       while (log !== undefined && at < end && this.find(id) !== undefined)
-        at = await readOn(log, at, end, report)
+        at = await readNextLogPart(log, at, end, report)
       if (at < end) break
       if (isSettled || !follow || signal.aborted) {
         const chunk = failureNotice(whole.task.record, task.record)
@@ -170,7 +170,8 @@ export class MemberOutput {
     if (from < begin) await report({ type: 'missing', bytes: begin - from })
     const log = await this.logs.open(shardKey(array, shard))
     const last = offset + end - begin
-    for (let at = offset + Math.max(0, from - begin); at < last; ) at = await readOn(log, at, last, report)
+    for (let at = offset + Math.max(0, from - begin); at < last; )
+      at = await readNextLogPart(log, at, last, report)
   }
 
   /** Tracks end offsets itself, because a log's `end` advances only once a write is on disk. */

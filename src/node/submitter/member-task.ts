@@ -1,14 +1,19 @@
 /** Builds the task for one member of an array. */
 
 import { LIMITS, type NodeId, present } from '../../base/index.ts'
-import { hasPlaceholder, withPlaceholders } from '../../base/values/index.ts'
-import { type Command, commandOf, indexAt, memberId, type TaskRecord } from '../../task/index.ts'
+import { expandPlaceholders, hasPlaceholder } from '../../base/values/index.ts'
+import { arrayIndexAt, type Command, commandOf, memberId, type TaskRecord } from '../../task/index.ts'
 import { nameOfWork } from '../events/task-facts.ts'
 import type { NewTask } from './new-task.ts'
 import { fallbackOf } from './placing.ts'
-import type { Git } from './submitter-context.ts'
+import type { FolderGitState } from './submitter-context.ts'
 
-export function memberOf(whole: TaskRecord, position: number, git: Git, self: NodeId): NewTask {
+export function buildArrayMemberTask(
+  whole: TaskRecord,
+  position: number,
+  git: FolderGitState,
+  self: NodeId,
+): NewTask {
   const {
     on,
     demand,
@@ -20,7 +25,7 @@ export function memberOf(whole: TaskRecord, position: number, git: Git, self: No
     name = nameOfWork(whole.work),
   } = whole
   const array = present(whole.array, 'the members of an array')
-  const index = indexAt(array, position)
+  const index = arrayIndexAt(array, position)
   const machine = array.machines?.[index - 1]
   const command = withLine(
     present(commandOf(whole.work), 'the command of an array'),
@@ -60,7 +65,7 @@ export function memberOf(whole: TaskRecord, position: number, git: Git, self: No
 function withLine(command: Command, line: string | undefined, index: number): Command {
   if (line === undefined) return command
   const [program, ...rest] = command.argv
-  const filled = (word: string): string => withPlaceholders(word, line, index)
+  const filled = (word: string): string => expandPlaceholders(word, line, index)
   const argv: Command['argv'] = command.argv.some(hasPlaceholder)
     ? [filled(program), ...rest.map(filled)]
     : [program, ...rest, line]

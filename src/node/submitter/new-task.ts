@@ -3,7 +3,7 @@
 import type { TaskId } from '../../base/index.ts'
 import { CodedError } from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
-import { newArray, type TaskSpec, takesTurns } from '../../task/index.ts'
+import { newArray, runsInSessionOrder, type TaskSpec } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import { AT_ONCE_ON_SMALL_MESH } from './placing.ts'
 
@@ -27,7 +27,7 @@ export function batchFields(request: RunRequest): Batch {
 
 function arrayOf({ array, demand = {}, fallback, mayBind, on }: RunRequest): TaskRecord['array'] {
   if (array === undefined) return undefined
-  if (takesTurns({ demand })) {
+  if (runsInSessionOrder({ demand })) {
     const accepts = 'none beside --array, whose members would replace or wait for the array'
     throw new CodedError('input.invalid', { field: '--queue', got: `${demand.queue}`, accepts })
   }

@@ -8,7 +8,7 @@ import {
   withGpusOf,
   withReservation,
 } from '../../placement/index.ts'
-import { hasPlace, membershipOf, membersOf, type TaskRecord } from '../../task/index.ts'
+import { isPastPlacement, membershipOf, membersOf, type TaskRecord } from '../../task/index.ts'
 
 /** @param except a task to treat as not yet placed. */
 export function withPlacedTasks(
@@ -52,7 +52,7 @@ function kindsOf(unfinished: readonly TaskRecord[], except: TaskId | undefined):
   const singles: Kind[] = []
   const many: Kind[] = []
   for (const record of unfinished) {
-    if (!hasPlace(record)) continue
+    if (!isPastPlacement(record)) continue
     const { partOf, attempt, demand, taskId } = record
     const { gpus = 0, cores, memory_mib } = demand.resources ?? {}
     const isOneOfMany = attempt !== undefined && taskId !== except && gpus === 0

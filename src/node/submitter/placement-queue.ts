@@ -18,37 +18,37 @@ import {
 import type { NodeRecord } from '../../membership/index.ts'
 import {
   type Candidate,
-  type Choice,
   choose,
-  coresFor,
-  explain,
+  countEligibleCores,
+  describeLargestMachine,
+  explainBlockingSettings,
+  explainPlacement,
+  fairShareWeightOf,
+  findNearestBusyNode,
+  findWorkersToQueueAt,
   gpusToClear,
   hasModelOnGpu,
-  lacksOnlyFree,
-  largestMachine,
-  linesFor,
   machinesToWake,
   mayRunOn,
-  missingSwitches,
+  type PlacementChoice,
   type PlacementPlan,
   type PlacementTask,
   place,
   placeWaiting,
-  type Share,
+  resolveGpuKind,
+  type SessionShare,
   type Surface,
-  settledKind,
-  type Waiting,
-  weightOf,
+  type TaskAwaitingPlacement,
 } from '../../placement/index.ts'
 import type { Shortage } from '../../task/index.ts'
 import {
-  hasPlace,
-  heldBack,
+  findSessionPredecessors,
   holdOf,
   isHeld,
+  isPastPlacement,
+  runsInSessionOrder,
   type SubmitterEvent,
   type TaskRecord,
-  takesTurns,
 } from '../../task/index.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
@@ -61,14 +61,14 @@ import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
 import type { MeshFacts } from './candidates.ts'
-import { candidatesOf, type PlacementFilter, type Sleepers } from './candidates.ts'
-import { CLAIM_AFTER_MS, Claims } from './claims.ts'
+import { candidatesOf, type PlacementFilter, type WakeableMachines } from './candidates.ts'
+import { CapacityClaims, CLAIM_AFTER_MS } from './claims.ts'
 import { withPlacedTasks } from './placed-tasks.ts'
 import {
-  type AboutTask,
   asFiller,
-  avoidingFailures,
-  memberKindOf,
+  chooseMemberReservation,
+  excludeFailedNodes,
+  type PlacementFields,
   placementTaskOf,
   policyOf,
 } from './placing.ts'
@@ -98,7 +98,7 @@ interface PlacementQueueInit extends Pick<MeshFacts, 'traits'> {
   readonly functions?: FunctionExecutor
   readonly onGpusWanted: (peer: PeerId, uuids: readonly string[]) => void
   readonly hooks: {
-    one(name: 'sleepers'): Sleepers | undefined
+    one(name: 'sleepers'): WakeableMachines | undefined
     all(name: 'filter'): readonly PlacementFilter[]
   }
   readonly registry: Pick<MemberRegistry, 'roleOf'>
@@ -118,13 +118,13 @@ interface PlacementParts {
 
 export class PlacementQueue {
   /** Overridden during a rollout. */
-  isOutsideCanary: (task: Pick<AboutTask, 'demand' | 'channel'>) => boolean = () => false
+  isOutsideCanary: (task: Pick<PlacementFields, 'demand' | 'channel'>) => boolean = () => false
   private readonly init: PlacementQueueInit
   private readonly node: PlacementParts
   private readonly refusals = new Map<TaskId, ReadonlyMap<PeerId, Refusal>>()
   /** Workers that have refused a task for lack of free cores or memory. */
   private readonly shortages = new Map<PeerId, Refusal & Shortage>()
-  private readonly claims: Claims
+  private readonly claims: CapacityClaims
   /** Nodes that are reserved for a task that has waited for long. */
   private reserved: ReadonlyMap<PeerId, TaskId> = new Map()
   private basis = new ScanBasis()
@@ -140,7 +140,7 @@ export class PlacementQueue {
   constructor(init: PlacementQueueInit, node: PlacementParts) {
     this.init = init
     this.node = node
-    this.claims = new Claims({
+    this.claims = new CapacityClaims({
       rpc: node.rpc,
       clock: init.clock,
       changed: () => this.changed(),
@@ -157,21 +157,33 @@ export class PlacementQueue {
     const task = this.taskOf(record)
     const candidates = this.candidates()
     const policy = { ...policyOf(this.init.config), exclude: new Set(exclude) }
-    const choice = choose(task, candidates, avoidingFailures(record, task, candidates, policy))
+    const choice = choose(task, candidates, excludeFailedNodes(record, task, candidates, policy))
     const hold = holdOf(record)
-    const before = takesTurns(record) ? heldBack(this.records()).get(record.taskId) : undefined
+    const before = runsInSessionOrder(record)
+      ? findSessionPredecessors(this.records()).get(record.taskId)
+      : undefined
     // A scheduled run queues despite `noWait`, because a large array may never leave a core free.
-    const isInLine = record.schedule !== undefined && lacksOnlyFree(choice) !== undefined
+    const isInLine = record.schedule !== undefined && findNearestBusyNode(choice) !== undefined
     const isHeldBack = hold !== undefined && hold.reason !== 'array_at_work'
     const mayWait = record.demand.noWait !== true || before !== undefined || isHeldBack || isInLine
     if (choice.surface === 'none' && (choice.nearest === undefined || !mayWait)) {
-      const missing = missingSwitches(task, candidates, policy, this.init.config.remote.switchedOffBecause)
+      const missing = explainBlockingSettings(
+        task,
+        candidates,
+        policy,
+        this.init.config.remote.switchedOffBecause,
+      )
       const plan = place(task, candidates, policy)
       // The standard texts of these reasons lack the sizes and names that the user needs.
       const facts = plan.verdicts.flatMap(({ reasons, conditions }) =>
         reasons.every((one) => one === 'gpu_too_small' || one === 'option_unmet') ? conditions : [],
       )
-      const detail = [largestMachine(task, candidates) ?? [], facts, explain(plan), missing ?? []]
+      const detail = [
+        describeLargestMachine(task, candidates) ?? [],
+        facts,
+        explainPlacement(plan),
+        missing ?? [],
+      ]
         .flat()
         .join('\n')
       return { type: 'unplaceable', reason: choice.reason, detail }
@@ -194,17 +206,25 @@ export class PlacementQueue {
     else if (this.next !== undefined) this.tookTurn(record.demand.session)
     const event = eventOf(choice)
     if (event.type !== 'placed' || choice.reason !== 'local_queue_default') return event
-    const missing = missingSwitches(task, candidates, policy, this.init.config.remote.switchedOffBecause)
+    const missing = explainBlockingSettings(
+      task,
+      candidates,
+      policy,
+      this.init.config.remote.switchedOffBecause,
+    )
     return { ...event, detail: missing && `runs here, because ${missing}` }
   }
 
   /** The cores of the machines that could run the task now, if they were idle. */
-  coresFor(about: AboutTask): number {
-    return coresFor(this.taskOf(about), this.members(), { ...policyOf(this.init.config), exclude: new Set() })
+  coresFor(about: PlacementFields): number {
+    return countEligibleCores(this.taskOf(about), this.members(), {
+      ...policyOf(this.init.config),
+      exclude: new Set(),
+    })
   }
 
   /** The current placement plan for a task in any state, and the number of waiting tasks ahead of it. */
-  explain(about: AboutTask & Pick<TaskRecord, 'retries'>): {
+  explain(about: PlacementFields & Pick<TaskRecord, 'retries'>): {
     readonly plan: PlacementPlan
     readonly ahead: number | undefined
   } {
@@ -215,7 +235,7 @@ export class PlacementQueue {
     const { turns } = placeWaiting(waiting, candidates, policy, this.shares(records))
     const at = turns.findIndex((turn) => turn.waiting.task.id === about.taskId)
     const task = this.taskOf(about)
-    const plan = place(task, candidates, avoidingFailures(about, task, candidates, policy))
+    const plan = place(task, candidates, excludeFailedNodes(about, task, candidates, policy))
     return { plan, ahead: at < 0 ? undefined : at }
   }
 
@@ -234,12 +254,12 @@ export class PlacementQueue {
   }
 
   /** The placement plan for a task, ignoring the queue. */
-  planFor(about: AboutTask): PlacementPlan {
+  planFor(about: PlacementFields): PlacementPlan {
     return place(this.taskOf(about), this.members(), { ...policyOf(this.init.config), exclude: new Set() })
   }
 
   /** Whether any node that `isAsked` selects could run the task, now or after a wait. */
-  mayRunOn(about: AboutTask, isAsked: (peer: PeerId) => boolean): boolean {
+  mayRunOn(about: PlacementFields, isAsked: (peer: PeerId) => boolean): boolean {
     const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
     return mayRunOn(this.taskOf(about), this.members(), policy, isAsked)
   }
@@ -298,7 +318,8 @@ export class PlacementQueue {
       return this.goOnWaiting()
     this.reserved = new Map()
     // A task that waits for its session may have reached its deadline.
-    for (const [held, before] of heldBack(records)) this.node.submitter.find(held).handle(behind(before))
+    for (const [held, before] of findSessionPredecessors(records))
+      this.node.submitter.find(held).handle(behind(before))
     const waiting = waitingForCapacity(records).map((record) => this.waitingOf(record))
     const { turns, reserved } = placeWaiting(waiting, unreserved, policyOf(config), this.shares(records))
     this.reserved = reserved
@@ -315,7 +336,7 @@ export class PlacementQueue {
       ? machinesToWake(tasks, this.candidates(), { ...policyOf(config), exclude: new Set() })
       : []
     this.claims.scanned(unplaced, ({ task, exclude }) =>
-      linesFor(task, unreserved, { ...policyOf(config), exclude }),
+      findWorkersToQueueAt(task, unreserved, { ...policyOf(config), exclude }),
     )
     const now = scheduler.now()
     this.restsUntil = now + REST_FACTOR * (now - from)
@@ -330,11 +351,11 @@ export class PlacementQueue {
   }
 
   /** Fills in a new task's `gpu_kind` if the mesh's machines determine it. */
-  withGpuKind<About extends AboutTask>(about: About): About {
+  withGpuKind<About extends PlacementFields>(about: About): About {
     const { demand } = about
     if ((demand.resources?.gpus ?? 0) === 0) return about
     const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
-    const gpu_kind = settledKind(placementTaskOf(about), this.members(), policy)
+    const gpu_kind = resolveGpuKind(placementTaskOf(about), this.members(), policy)
     if (gpu_kind === undefined) return about
     return { ...about, demand: { ...demand, resources: { ...demand.resources, gpu_kind } } }
   }
@@ -347,9 +368,9 @@ export class PlacementQueue {
     return this.node.submitter.unfinished().map(({ task }) => task.record)
   }
 
-  private taskOf(about: AboutTask): PlacementTask {
+  private taskOf(about: PlacementFields): PlacementTask {
     // An array is evaluated with the requirements of its next member.
-    const isFiller = memberKindOf(about, (member) => this.coresFor(member)) === 'filler'
+    const isFiller = chooseMemberReservation(about, (member) => this.coresFor(member)) === 'filler'
     const judged = this.init.config.bindsTasks ? about : { ...about, mayBind: false }
     const task = this.applyFilters(placementTaskOf(isFiller ? asFiller(judged) : judged))
     const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
@@ -376,7 +397,7 @@ export class PlacementQueue {
     return { ...task, rejected: new Map(rejected) }
   }
 
-  private waitingOf(record: TaskRecord): Waiting {
+  private waitingOf(record: TaskRecord): TaskAwaitingPlacement {
     const { taskId, demand, createdUnixMs } = record
     const refusals = [...(this.refusals.get(taskId) ?? [])].filter((one) => this.isInForce(one))
     return {
@@ -393,12 +414,13 @@ export class PlacementQueue {
   }
 
   /** The usage of each session with unfinished tasks. Also removes all other sessions from `lastTurns`. */
-  private shares(records: readonly TaskRecord[]): ReadonlyMap<string, Share> {
-    const shares = new Map<string, Share>()
+  private shares(records: readonly TaskRecord[]): ReadonlyMap<string, SessionShare> {
+    const shares = new Map<string, SessionShare>()
     for (const record of records) {
       const session = record.demand.session ?? COMMON_SESSION
       const { atWork = 0, lastTurn = this.lastTurns.get(session) ?? 0 } = shares.get(session) ?? {}
-      const more = hasPlace(record) && record.group === undefined ? weightOf(placementTaskOf(record)) : 0
+      const more =
+        isPastPlacement(record) && record.group === undefined ? fairShareWeightOf(placementTaskOf(record)) : 0
       shares.set(session, { atWork: atWork + more, lastTurn })
     }
     for (const session of this.lastTurns.keys()) if (!shares.has(session)) this.lastTurns.delete(session)
@@ -481,11 +503,11 @@ const behind = (before: TaskId): SubmitterEvent => ({
 
 /** The tasks that wait for nothing but free capacity on a node. */
 function waitingForCapacity(records: readonly TaskRecord[]): readonly TaskRecord[] {
-  const held = heldBack(records)
+  const held = findSessionPredecessors(records)
   return records.filter((one) => one.state === 'queued' && !held.has(one.taskId) && !isHeld(one))
 }
 
-function eventOf(choice: Choice): SubmitterEvent {
+function eventOf(choice: PlacementChoice): SubmitterEvent {
   const { reason, group } = choice
   if (choice.surface !== 'none')
     return { type: 'placed', peer: choice.peer, nodeId: choice.nodeId, reason, group }

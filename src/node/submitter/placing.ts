@@ -8,7 +8,7 @@ import {
   filesOf,
   functionOf,
   hasSecrets,
-  isForNow,
+  isInteractiveOrNested,
   type TaskRecord,
 } from '../../task/index.ts'
 import type { NodeConfig } from '../config/index.ts'
@@ -16,7 +16,7 @@ import { noSuchNode } from '../members/member-registry.ts'
 import { workBytes } from './task-work.ts'
 
 /** The part of the record that placement needs. */
-export type AboutTask = Pick<
+export type PlacementFields = Pick<
   TaskRecord,
   | 'taskId'
   | 'on'
@@ -34,14 +34,14 @@ export type AboutTask = Pick<
 >
 
 /** Whether the task may restart on another machine when its worker is lost. */
-function movesOf(about: AboutTask): PlacementTask['moves'] {
+function movesOf(about: PlacementFields): PlacementTask['moves'] {
   const { on, group, fallback, mayBind, work } = about
-  if (group !== undefined || fallback === 'none' || isForNow(work)) return undefined
+  if (group !== undefined || fallback === 'none' || isInteractiveOrNested(work)) return undefined
   if (on === undefined) return mayBind === true ? 'unless-bound' : 'always'
   return fallback === 'local' && !asksForResources(about) ? 'always' : undefined
 }
 
-export function placementTaskOf(about: AboutTask): PlacementTask {
+export function placementTaskOf(about: PlacementFields): PlacementTask {
   const { taskId, returnsTo, on = returnsTo, work, demand, group, typedOn, isFiller } = about
   const { resources = {} } = demand
   return {
@@ -55,7 +55,7 @@ export function placementTaskOf(about: AboutTask): PlacementTask {
     ...(demand.adminsOnly && { adminsOnly: true }),
     resources,
     commandBytes: 'command' in work ? workBytes(work) : 0,
-    isForNow: isForNow(work),
+    isForNow: isInteractiveOrNested(work),
     moves: movesOf(about),
     ...(hasSecrets(work) && { hasSecrets: true }),
     hasFiles: filesOf(work) !== undefined,
@@ -64,7 +64,7 @@ export function placementTaskOf(about: AboutTask): PlacementTask {
 }
 
 /** A retry prefers a free node on which the task has not failed, because the machine may have caused the failure. */
-export function avoidingFailures(
+export function excludeFailedNodes(
   { retries }: Pick<TaskRecord, 'retries'>,
   task: PlacementTask,
   candidates: readonly Candidate[],
@@ -91,7 +91,7 @@ export function fallbackOf(
     on,
     demand = {},
     fallback,
-  }: Partial<Pick<AboutTask, 'on' | 'demand'>> & { fallback?: Fallback | undefined },
+  }: Partial<Pick<PlacementFields, 'on' | 'demand'>> & { fallback?: Fallback | undefined },
   self: NodeId,
 ): Pick<TaskRecord, 'fallback' | 'mayBind'> {
   const usual = on === undefined || on === self || asksForResources({ demand }) ? 'local' : 'none'
@@ -107,10 +107,13 @@ export function checkRequestedNode(on: string | undefined, known: readonly NodeI
 export const AT_ONCE_ON_SMALL_MESH = 4
 
 /** What an array member reserves. `asked`: the requested resources. `filler`: one core in addition. `few`: no core, because the mesh is too small. */
-export type MemberKind = 'asked' | 'filler' | 'few'
+export type MemberReservation = 'asked' | 'filler' | 'few'
 
 /** Decides what the next array member reserves. Members with exclusive GPUs are already limited by the number of GPUs. */
-export function memberKindOf(whole: AboutTask, coresFor: (member: AboutTask) => number): MemberKind {
+export function chooseMemberReservation(
+  whole: PlacementFields,
+  coresFor: (member: PlacementFields) => number,
+): MemberReservation {
   const {
     array,
     demand: { resources = {} },
@@ -121,7 +124,7 @@ export function memberKindOf(whole: AboutTask, coresFor: (member: AboutTask) => 
   return coresFor({ ...asFiller(whole), array: undefined }) < AT_ONCE_ON_SMALL_MESH ? 'few' : 'filler'
 }
 
-export const asFiller = <About extends AboutTask>(whole: About): About => ({
+export const asFiller = <About extends PlacementFields>(whole: About): About => ({
   ...whole,
   isFiller: true,
   demand: { ...whole.demand, resources: { ...whole.demand.resources, cores: 1 } },

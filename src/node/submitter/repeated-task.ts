@@ -1,14 +1,17 @@
 /** `populi retry`: the request for a new task with the command and options of one that has ended. */
 import { CodedError, LAUNCHER_TOKEN, pickLauncher } from '../../base/index.ts'
-import { numbersOf, rangesOf } from '../../base/values/index.ts'
-import { type Command, commandOf, notCompleted, type TaskRecord } from '../../task/index.ts'
+import { collapseToRanges, expandRanges } from '../../base/values/index.ts'
+import { type Command, commandOf, listIncompleteIndices, type TaskRecord } from '../../task/index.ts'
 import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
 
 /**
  * The deadline and the dependencies are left out, because they would end the new task as they have ended the old one.
  * @throws CodedError `task.no_retry`
  */
-export function repeatedTask(record: TaskRecord, { onlyFailed, secretValues }: RetryRequest): RunRequest {
+export function buildRetryRequest(
+  record: TaskRecord,
+  { onlyFailed, secretValues }: RetryRequest,
+): RunRequest {
   const { taskId, array, group, name, on, demand, retries, folder } = record
   const fallback = record.mayBind === true && record.fallback !== 'wait' ? undefined : record.fallback
   const refused = (why: string): CodedError => new CodedError('task.no_retry', { taskId, why })
@@ -39,7 +42,7 @@ export function repeatedTask(record: TaskRecord, { onlyFailed, secretValues }: R
     retries: retries?.max,
     folderSeen: folder?.after && { after: folder.after },
     array: array && {
-      indices: rangesOf(onlyFailed ? notCompleted(array) : numbersOf(array.indices)),
+      indices: collapseToRanges(onlyFailed ? listIncompleteIndices(array) : expandRanges(array.indices)),
       atOnce: array.atOnce,
       lines: array.lines,
       machines: array.machines,

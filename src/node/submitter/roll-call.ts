@@ -10,9 +10,9 @@ import { sizeOfRanges } from '../../base/values/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
-import { EMPTY, peerRequest } from '../peers/request.ts'
+import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import { GIVES } from '../roles/role-table.ts'
+import { SUBMITTING_ROLES } from '../roles/role-table.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import { SETTLING_MS } from './submitter-context.ts'
 
@@ -23,8 +23,8 @@ const COPY_NOTICED_MS = 30_000
 const RESTORED_KEY = 'restored'
 
 const RUNNING_TASKS = peerRequest('worker.tasks', {
-  roles: GIVES,
-  input: EMPTY,
+  roles: SUBMITTING_ROLES,
+  input: EMPTY_BODY,
   output: z.array(z.number()).max(2 * (LIMITS.workerTasksMax + LIMITS.workerReservationsMax)),
 })
 

@@ -15,39 +15,39 @@ import {
   type TaskId,
   toCodedError,
 } from '../../base/index.ts'
-import type { Pull, SecretValues } from '../../task/index.ts'
+import type { ImagePullProgress, SecretValues } from '../../task/index.ts'
 import {
   type Attempt,
   addMemberDownload,
   attemptFields,
   attemptNameIn,
   commandOf,
+  copyAttemptFields,
   type DownloadState,
+  encodeTaskRows,
   hasSecrets,
   hasTerminal,
   isFinal,
-  isMember,
+  isGroupRankWork,
   type OrderedEffect,
   positionOf,
-  rowsOf,
   type SubmittedTask,
   type SubmitterEffect,
   type SubmitterEvent,
-  sameAttempt,
   type TaskChange,
   type TaskMessage,
   type TaskRecord,
   traceIdOf,
 } from '../../task/index.ts'
-import type { FilesMoved, WindowSize } from '../control/views/task-view.ts'
+import type { FileTransferProgress, WindowSize } from '../control/views/task-view.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import { LateOutput, type ReadableLog } from './late-output.ts'
 import { needsNewScan, ResultDownload } from './result-download.ts'
-import { canSend, reach, SETTLING_MS, type SubmitterContext, wakeAt } from './submitter-context.ts'
+import { canSend, connectToWorker, SETTLING_MS, type SubmitterContext, wakeAt } from './submitter-context.ts'
 import { TaskInput } from './task-input.ts'
 import { TaskLease } from './task-lease.ts'
 import { gapText, type Output, TaskOutput } from './task-output.ts'
-import { type Report, TaskReader } from './task-reader.ts'
+import { type RunEventListener, TaskReader } from './task-reader.ts'
 import { secretsOfTask } from './task-secrets.ts'
 import { taskView } from './task-views.ts'
 
@@ -66,7 +66,7 @@ const canBeMadeAgain = ({ partOf, work, attempts, folder, state }: TaskRecord): 
   partOf !== undefined &&
   attempts === 0 &&
   folder?.followsChanges !== true &&
-  !isMember(work) &&
+  !isGroupRankWork(work) &&
   !isFinal(state)
 
 export class Submission {
@@ -103,7 +103,7 @@ export class Submission {
   private readonly endedNow = Promise.withResolvers<void>()
 
   /** @param reader limits the speed of the output. Without a reader, output flows as fast as the disk takes it. */
-  constructor(context: SubmissionContext, task: SubmittedTask, reader?: Report) {
+  constructor(context: SubmissionContext, task: SubmittedTask, reader?: RunEventListener) {
     this.context = context
     this.task = task
     const { taskId, traceparent } = task.record
@@ -155,9 +155,9 @@ export class Submission {
   /** The last record written to the journal since the node started. */
   onDisk: TaskRecord | undefined
   /** The progress of the file upload or download. */
-  moved: FilesMoved | undefined
+  moved: FileTransferProgress | undefined
   /** The latest progress of the image pull. Cleared when the task's state changes. */
-  pull: Pull | undefined
+  pull: ImagePullProgress | undefined
   /** Resolves when the task has ended and its result download has finished, failed or been skipped. */
   readonly home = async (): Promise<void> => {
     await this.ended
@@ -301,7 +301,7 @@ export class Submission {
       case 'wake-at':
         return wakeAt(this.context, effect.at, (event) => this.handle(event))
       case 'reach':
-        return reach(this.context, effect.peer, (event) => this.handle(event))
+        return connectToWorker(this.context, effect.peer, (event) => this.handle(event))
       case 'pulling':
         this.pull = effect.pull
         return void this.reader.say({ type: 'pull', ...effect.pull })
@@ -410,7 +410,7 @@ export class Submission {
     if (isFinal(record.state)) await this.output.kept
     if (this.lateOutput.kept !== undefined) await this.lateOutput.kept
     if (this.context.isStopped()) return
-    await this.context.journal.write(rowsOf(record, this.onDisk === undefined))
+    await this.context.journal.write(encodeTaskRows(record, this.onDisk === undefined))
     this.onDisk = record
     this.isWriting = false
     this.acceptedNow.resolve()
@@ -462,7 +462,11 @@ export class Submission {
 
   private takeLate({ of, message }: Extract<OrderedEffect, { type: 'late-output' }>): void {
     const acknowledge = (bytes: number): void =>
-      this.context.link.send(of.peer, { type: 'remote_task_output_ack', ...sameAttempt(message), bytes })
+      this.context.link.send(of.peer, {
+        type: 'remote_task_output_ack',
+        ...copyAttemptFields(message),
+        bytes,
+      })
     this.lateOutput
       .take(of, message)
       .then(acknowledge, (err: unknown) => this.logger.warn({ err }, 'late output could not be kept'))
@@ -491,7 +495,7 @@ export class Submission {
     this.context.events.taskChanged(this.task.record, change)
   }
 
-  private filesMoved(moved: FilesMoved): void {
+  private filesMoved(moved: FileTransferProgress): void {
     this.moved = moved
     void this.reader.say({ type: 'files', ...moved })
   }

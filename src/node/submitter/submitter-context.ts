@@ -26,14 +26,14 @@ import type { Rpc } from '../peers/rpc.ts'
 import type { WorkerClocks } from '../peers/worker-clocks.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { TaskLink } from '../transport/task-link.ts'
-import type { LeaseReturns } from './lease-returns.ts'
-import type { AboutTask } from './placing.ts'
+import type { LeaseReleaseBatcher } from './lease-returns.ts'
+import type { PlacementFields } from './placing.ts'
 import type { TaskSecrets } from './task-secrets.ts'
 
 /** How long a newly started node waits for its peers' connections and records. Any that take longer are unlikely to come soon. */
 export const SETTLING_MS = 3000
 
-export type Git = NonNullable<TaskRecord['folder']>['git']
+export type FolderGitState = NonNullable<TaskRecord['folder']>['git']
 
 /** Downloads the files that tasks have made or changed. */
 export interface ResultDownloads {
@@ -57,7 +57,7 @@ export interface ResultDownloads {
   /** Puts the checkpoints of a task that has ended into its folder. @returns `undefined` when there are none. @throws CodedError */
   bringCheckpoints(record: TaskRecord): Promise<DownloadState | undefined>
   /** Rescans the folder of a task that is not running, so that its current content is uploaded. @throws CodedError */
-  rescan(record: TaskRecord): Promise<Git>
+  rescan(record: TaskRecord): Promise<FolderGitState>
   /** Called when the task has ended, so that the snapshot of its folder can be released. */
   ended(record: TaskRecord): void
   /** Deletes the result files on the worker. @throws CodedError */
@@ -94,11 +94,11 @@ export interface SubmitterContext {
   readonly logger: Logger
   readonly events: EventSources
   readonly leaseTtlMs: number
-  readonly returns: LeaseReturns
+  readonly returns: LeaseReleaseBatcher
   /** Asks placement where the task should run. */
   readonly place: (record: TaskRecord, exclude: readonly PeerId[], short?: Shortage) => SubmitterEvent
   /** The cores of the machines that could run the task now, if they were idle. */
-  readonly coresFor: (about: AboutTask) => number
+  readonly coresFor: (about: PlacementFields) => number
   readonly isRemoteOff: () => boolean
   /** Whether the node passes standard input to commands. */
   readonly takesInput: (peer: PeerId) => boolean
@@ -158,7 +158,7 @@ export function wakeAt({ clock, scheduler }: SubmitterContext, at: BootMs, tell:
 }
 
 /** Emits `peer-connected` if the peer is connected. Otherwise dials it, and emits `peer-lost` if that takes over `SETTLING_MS`. */
-export function reach({ transport, scheduler }: SubmitterContext, peer: PeerId, tell: Tell): void {
+export function connectToWorker({ transport, scheduler }: SubmitterContext, peer: PeerId, tell: Tell): void {
   const isThere = (): boolean => peer === transport.self || transport.isConnected(peer)
   if (isThere()) return tell({ type: 'peer-connected', peer })
   transport.want(peer, SETTLING_MS)

@@ -14,19 +14,19 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import {
+  buildTaskRowDeletions,
+  copyAttemptFields,
+  decodeJournalTasks,
   hasTerminal,
-  isMember,
+  isGroupRankWork,
   isReplaced,
   knownOutputEndOf,
   newTaskRecord,
   newTraceparent,
-  removalOf,
+  runsInSessionOrder,
   SubmittedTask,
-  sameAttempt,
   type TaskMessage,
   type TaskRecord,
-  takesTurns,
-  tasksIn,
   traceIdOf,
   type Work,
 } from '../../task/index.ts'
@@ -34,21 +34,21 @@ import type { RunRequest } from '../control/views/task-view.ts'
 import type { Rights } from '../roles/rights.ts'
 import { ArrayMembers } from './array-members.ts'
 import { EndedTasks } from './ended-tasks.ts'
-import { memberReader } from './group-output.ts'
+import { createRankOutputReader } from './group-output.ts'
 import { groupFields } from './group-request.ts'
 import { driveGroup } from './group-round.ts'
 import { lateLogKey } from './late-output.ts'
-import { LeaseReturns } from './lease-returns.ts'
-import { arrayOfLog, hasMemberOutput, MemberOutput } from './member-output.ts'
+import { LeaseReleaseBatcher } from './lease-returns.ts'
+import { ArrayMemberOutput, arrayOfLog, hasMemberOutput } from './member-output.ts'
 import { batchFields, type NewTask } from './new-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
 import { SETTLING_MS, type SubmitterContext } from './submitter-context.ts'
 import type { TaskIds } from './task-ids.ts'
-import type { Report } from './task-reader.ts'
-import { checkLimits, checkSize, workBytes, workOf } from './task-work.ts'
+import type { RunEventListener } from './task-reader.ts'
+import { buildTaskWork, checkFunctionResources, checkWorkSize, workBytes } from './task-work.ts'
 
 /** Key prefix of logs copied from other machines. The feature that copies them also removes them. */
-export const COPIED_LOG = 'copy-'
+export const COPIED_LOG_PREFIX = 'copy-'
 
 interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'find' | 'isStopped'> {
   readonly self: { readonly peer: PeerId; readonly nodeId: NodeId }
@@ -82,7 +82,7 @@ export class Submitter {
   private readonly arrays = new Map<TaskId, ArrayMembers>()
   /** How many of the unfinished tasks are members of arrays. */
   private openMembers = 0
-  readonly memberOutput: MemberOutput
+  readonly memberOutput: ArrayMemberOutput
   private keepingOutput: Promise<void> = Promise.resolve()
   /** Size of the commands of all submissions. */
   private commandBytes = 0
@@ -92,10 +92,10 @@ export class Submitter {
 
   constructor(init: SubmitterInit) {
     this.init = init
-    this.memberOutput = new MemberOutput(init.outputs, init.scheduler, (id) => this.get(id))
+    this.memberOutput = new ArrayMemberOutput(init.outputs, init.scheduler, (id) => this.get(id))
     this.context = {
       ...init,
-      returns: new LeaseReturns(init.scheduler),
+      returns: new LeaseReleaseBatcher(init.scheduler),
       ended: (submission) => this.ended(submission),
       find: (id) => this.get(id),
       isStopped: () => this.stage === 'stopped',
@@ -111,7 +111,7 @@ export class Submitter {
   async start(): Promise<void> {
     const { journal, outputs, logger } = this.init
     const unreadable: string[] = []
-    const records = tasksIn(await journal.load(), (taskId, { message }) => {
+    const records = decodeJournalTasks(await journal.load(), (taskId, { message }) => {
       unreadable.push(taskId)
       logger.error(
         { taskId, reason: message },
@@ -119,7 +119,7 @@ export class Submitter {
       )
     })
     records.sort((a, b) => (a.endedUnixMs ?? a.createdUnixMs) - (b.endedUnixMs ?? b.createdUnixMs))
-    const logs = new Set((await outputs.keys()).filter((key) => !key.startsWith(COPIED_LOG)))
+    const logs = new Set((await outputs.keys()).filter((key) => !key.startsWith(COPIED_LOG_PREFIX)))
     for (const key of logs) if (unreadable.includes(key.replace(/-.*/, ''))) logs.delete(key)
     this.init.rollCall.start(records.filter(({ endedUnixMs }) => endedUnixMs === undefined))
     for (const record of records) {
@@ -144,11 +144,11 @@ export class Submitter {
    * no faster than the reader takes it.
    * @throws CodedError `task.too_many`, `task.too_large`, `input.invalid`, `node.stopping`.
    */
-  submit(request: RunRequest, reader?: Report): Submission {
+  submit(request: RunRequest, reader?: RunEventListener): Submission {
     const { on, demand = {}, attached = true, fallback = 'local', traceparent, deadlineUnixMs } = request
     const { name, names, folder, mayBind, typedOn, model } = request
     this.checkSessionGpus(request)
-    const work = workOf(request)
+    const work = buildTaskWork(request)
     const batch = batchFields(request)
     const task = { work, name, on, demand, attached, fallback, mayBind, traceparent, deadlineUnixMs, names }
     return this.submitWork(
@@ -187,16 +187,16 @@ export class Submitter {
   }
 
   /** @throws as `submit`. */
-  submitWork({ names, ...task }: NewTask, reader?: Report): Submission {
+  submitWork({ names, ...task }: NewTask, reader?: RunEventListener): Submission {
     if (this.stage !== 'running') throw new CodedError('node.stopping')
     for (const { taskId } of task.after ?? []) this.find(taskId)
     const [count, max] = isOfArray(task)
       ? [this.openMembers, LIMITS.arraysOpenMembersMax]
       : [this.open.size - this.openMembers, LIMITS.submitterTasksMax]
     const isAwaiting = task.array !== undefined || task.after !== undefined
-    if (count >= max && !isMember(task.work)) throw new CodedError('task.too_many', { count, max })
-    checkSize(task.work)
-    checkLimits(task.work, task.demand)
+    if (count >= max && !isGroupRankWork(task.work)) throw new CodedError('task.too_many', { count, max })
+    checkWorkSize(task.work)
+    checkFunctionResources(task.work, task.demand)
     this.freeSpaceFor(task.work)
     const { taskIds, scope, clock, random } = this.init
     const asked = newTaskRecord({
@@ -210,8 +210,8 @@ export class Submitter {
       createdUnixMs: clock.wall(),
     })
     // Array members and ranks inherit the GPU kind of their array or group.
-    const record = isOfArray(task) || isMember(task.work) ? asked : this.init.withGpuKind(asked)
-    if (takesTurns(record)) this.makeWayFor(record)
+    const record = isOfArray(task) || isGroupRankWork(task.work) ? asked : this.init.withGpuKind(asked)
+    if (runsInSessionOrder(record)) this.makeWayFor(record)
     const submission = this.adopt(record, reader)
     submission.handle({ type: 'submitted' })
     if (isAwaiting || task.group !== undefined)
@@ -361,13 +361,13 @@ export class Submitter {
     )
   }
 
-  private adopt(record: TaskRecord, reader: Report | undefined): Submission {
+  private adopt(record: TaskRecord, reader: RunEventListener | undefined): Submission {
     const { self, spanMs, rights, sharesTasks } = this.init
     const runsNothing = rights.role === 'submitter' || this.init.runsNoCommands === true
     const submission = new Submission(
       this.context,
       new SubmittedTask({ ...self, spanMs, runsNothing, sharesTasks }, record),
-      reader ?? memberReader(record, (id) => this.get(id)),
+      reader ?? createRankOutputReader(record, (id) => this.get(id)),
     )
     this.submissions.set(record.taskId, submission)
     this.commandBytes += workBytes(record.work)
@@ -390,7 +390,7 @@ export class Submitter {
 
   /** Answers a message about a task that is no longer in the journal, so that the worker stops and discards it too. */
   private dismiss(from: PeerId, message: TaskMessage): void {
-    const attempt = sameAttempt(message)
+    const attempt = copyAttemptFields(message)
     if (message.type === 'remote_task_result') {
       this.init.link.send(from, { type: 'remote_task_result_ack', ...attempt })
     } else if (
@@ -443,7 +443,7 @@ export class Submitter {
       ...(record.array ? [this.memberOutput.remove(record.taskId)] : []),
     ]
     journal
-      .write(records.flatMap(removalOf))
+      .write(records.flatMap(buildTaskRowDeletions))
       .then(() => Promise.all(records.flatMap(remove)))
       .catch((error: unknown) =>
         logger.warn({ err: error }, 'old tasks could not be deleted from the journal'),
@@ -452,7 +452,7 @@ export class Submitter {
 }
 
 const isOfArray = ({ partOf, work }: Pick<NewTask, 'partOf' | 'work'>): boolean =>
-  partOf !== undefined && !isMember(work)
+  partOf !== undefined && !isGroupRankWork(work)
 
 type Dependency = NonNullable<TaskRecord['after']>[number]
 

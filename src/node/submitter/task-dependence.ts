@@ -16,7 +16,7 @@ interface Voters {
 }
 
 /** @param leaseTtlMs how long a lease is valid without renewal. */
-export function dependenceOf(
+export function describeSubmitterDependence(
   { state, attempt, group }: TaskRecord,
   self: PeerId,
   { voters, willBeBound }: { readonly voters: Voters; readonly willBeBound: boolean },

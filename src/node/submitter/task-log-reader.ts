@@ -35,14 +35,14 @@ export async function readTaskLog(
   const { promise: aborted, resolve: abort } = Promise.withResolvers<void>()
   signal.addEventListener('abort', () => abort(), { once: true })
   const moment = log.end
-  let at = await beginning(log, moment, tail)
+  let at = await findTailOffset(log, moment, tail)
   if (tellsPosition) await report({ type: 'missing', bytes: 0, position: at })
   while (!signal.aborted) {
     // Subscribe before reading `log.end`, so that no output appended in between is missed.
     const nextChange = task.nextChange()
     const { isSettled } = task
     const end = follow ? log.end : moment
-    if (at < end) at = await readOn(log, at, end, report)
+    if (at < end) at = await readNextLogPart(log, at, end, report)
     else if (isSettled || !follow) return
     else await Promise.race([nextChange, aborted])
   }
@@ -50,7 +50,7 @@ export async function readTaskLog(
 }
 
 /** Reports a part of the output between `at` and `end`. @returns the position after that part */
-export async function readOn(
+export async function readNextLogPart(
   log: ReadableLog,
   at: number,
   end: number,
@@ -76,7 +76,11 @@ export async function readOn(
  * The position to read from. If the tail reaches further back than the log does, this is a position that was removed,
  * so that the reader is told about the gap.
  */
-export async function beginning(log: ReadableLog, end: number, tail: LogRequest['tail']): Promise<number> {
+export async function findTailOffset(
+  log: ReadableLog,
+  end: number,
+  tail: LogRequest['tail'],
+): Promise<number> {
   if (tail === undefined) return 0
   if ('from' in tail) return tail.from
   if ('bytes' in tail) return Math.max(0, end - tail.bytes)

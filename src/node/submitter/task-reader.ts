@@ -3,16 +3,16 @@ import type { Logger } from '../../base/index.ts'
 import type { RunEvent } from '../control/views/task-view.ts'
 
 /** Receives the events of a task. The next event waits until the returned promise has settled. */
-export type Report = (event: RunEvent) => Promise<void>
+export type RunEventListener = (event: RunEvent) => Promise<void>
 
 export class TaskReader {
-  private read: Report | undefined
+  private read: RunEventListener | undefined
   private readonly logger: Logger
   private reports: Promise<void> = Promise.resolve()
   /** Resolves the report that the reader is receiving now. */
   private endReport: (() => void) | undefined
 
-  constructor(read: Report | undefined, logger: Logger) {
+  constructor(read: RunEventListener | undefined, logger: Logger) {
     this.read = read
     this.logger = logger
   }

@@ -10,7 +10,7 @@ import type { RunRequest } from '../control/views/task-view.ts'
 const CALL_BYTES_MAX = LIMITS.envelopeBytesMax / 2 - KiB
 
 /** @throws CodedError `input.invalid` if the program is missing, or if text cannot be sent to the worker unchanged. */
-export function workOf(
+export function buildTaskWork(
   request: Pick<
     RunRequest,
     | 'argv'
@@ -67,14 +67,14 @@ export function workBytes(work: Work): number {
 }
 
 /** @throws CodedError `task.too_large` if the command exceeds Linux's argument limit or the message size limit. */
-export function checkSize(work: Work): void {
+export function checkWorkSize(work: Work): void {
   if ('command' in work) checkArguments(work.command)
   const max = 'command' in work ? LIMITS.commandBytesMax : CALL_BYTES_MAX
   checkBytes('the task', workBytes(work), max)
 }
 
 /** @throws CodedError `input.invalid` for a function with limits or an image. */
-export function checkLimits(work: Work, { resources }: Demand): void {
+export function checkFunctionResources(work: Work, { resources }: Demand): void {
   if ('command' in work || !(hasLimits(resources) || resources?.image !== undefined)) return
   throw new CodedError('input.invalid', {
     field: 'demand.resources',

@@ -1,10 +1,10 @@
 /** The task options of the core, in the order of `--help`. */
 
 import { LIMITS, MiB, QUEUE_MODES, WORK_TYPES } from '../../base/index.ts'
-import { decimalKind, durationKind, sizeKind, wholeKind } from '../../base/values/index.ts'
+import { decimalKind, durationKind, integerKind, sizeKind } from '../../base/values/index.ts'
 import {
-  AT_ONCE,
-  IMAGE,
+  ARRAY_CONCURRENCY_KIND,
+  IMAGE_NAME_KIND,
   parseArray,
   parseDependencies,
   parseEach,
@@ -13,9 +13,9 @@ import {
   parsePathNames,
   parseSecrets,
   parseVariable,
-  SESSION,
-  TASK_NAME,
-  VERSION,
+  SESSION_NAME_KIND,
+  TASK_NAME_KIND,
+  VERSION_NUMBER_KIND,
 } from './parsers.ts'
 import { DEFAULT_ENTRIES, type TaskOption } from './task-option.ts'
 
@@ -41,7 +41,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'run the command on this many machines of one local network at once, as `torchrun` needs it; `--on attic,desk` names them (a pilot: needs `placement.groups`)',
     field: 'machines',
     entries: BATCH,
-    kind: wholeKind(1, LIMITS.groupMachinesMax),
+    kind: integerKind(1, LIMITS.groupMachinesMax),
     isDerived: true,
     since: '0.2',
   },
@@ -50,7 +50,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'what lists call the task, also on your other machines (default: the name of its program)',
     field: 'name',
     entries: BATCH_AND_SHELL,
-    kind: TASK_NAME,
+    kind: TASK_NAME_KIND,
     tool: { type: 'text', help: 'what lists call the task' },
   },
   {
@@ -180,7 +180,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     flag: '--image <name>',
     help: 'run the command in a container of this image, with podman or Docker; it replaces the entry point of the image',
     field: 'demand.resources.image',
-    kind: IMAGE,
+    kind: IMAGE_NAME_KIND,
     since: '0.3',
     needs: 'images',
     tool: { type: 'text', help: 'run in a container of this image' },
@@ -189,7 +189,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     flag: '--gpus <n>',
     help: 'number of GPUs that only this task may use',
     field: 'demand.resources.gpus',
-    kind: wholeKind(0, LIMITS.gpuDevicesMax),
+    kind: integerKind(0, LIMITS.gpuDevicesMax),
     tool: { type: 'number', help: 'the number of GPUs; without it, the command sees none' },
   },
   {
@@ -213,13 +213,13 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     flag: '--min-driver <version>',
     help: 'oldest NVIDIA driver that is accepted, such as 550.54',
     field: 'demand.resources.min_driver',
-    kind: VERSION,
+    kind: VERSION_NUMBER_KIND,
   },
   {
     flag: '--min-cuda <version>',
     help: 'CUDA version that the driver must support, such as 12.4',
     field: 'demand.resources.min_cuda',
-    kind: VERSION,
+    kind: VERSION_NUMBER_KIND,
   },
   {
     flag: '--same-nvlink',
@@ -253,7 +253,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     flag: '--cpus <n>',
     help: 'number of CPU cores that the machine must have, free or not',
     field: 'demand.resources.cpus',
-    kind: wholeKind(1, LIMITS.commandCoresMax),
+    kind: integerKind(1, LIMITS.commandCoresMax),
   },
   {
     flag: '--max-memory <size>',
@@ -295,14 +295,14 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: `priority from 0 to ${LIMITS.taskPriorityMax}; of the waiting tasks, the highest starts first (default: ${LIMITS.taskPriorityDefault})`,
     field: 'demand.priority',
     entries: BATCH_AND_SHELL,
-    kind: wholeKind(0, LIMITS.taskPriorityMax),
+    kind: integerKind(0, LIMITS.taskPriorityMax),
   },
   {
     flag: '--session <name>',
     help: 'name of a group of tasks; waiting tasks of different groups take turns',
     field: 'demand.session',
     entries: ['run', 'submit'],
-    kind: SESSION,
+    kind: SESSION_NAME_KIND,
   },
   {
     flag: '--queue <mode>',
@@ -349,7 +349,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'members of the array that may be unfinished at the same time (default: one for each free core, and at least 4 on a small mesh)',
     field: 'array.atOnce',
     entries: ['run', 'submit'],
-    kind: AT_ONCE,
+    kind: ARRAY_CONCURRENCY_KIND,
     isDerived: true,
   },
   {
@@ -357,7 +357,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'repeat a command that fails up to this many times, after 30 s, 1 min, 2 min and so on',
     field: 'retries',
     entries: ['submit', 'schedule'],
-    kind: wholeKind(0, LIMITS.retriesMax),
+    kind: integerKind(0, LIMITS.retriesMax),
     since: '0.2',
   },
   {

@@ -3,7 +3,13 @@
 import { CORE_TASK_OPTIONS } from './core-options.ts'
 import type { TaskOption } from './task-option.ts'
 
-export { type ArrayIndices, type Dependencies, parseSecretName, SESSION, TASK_NAME } from './parsers.ts'
+export {
+  type ArrayIndices,
+  type Dependencies,
+  parseSecretName,
+  SESSION_NAME_KIND,
+  TASK_NAME_KIND,
+} from './parsers.ts'
 export {
   findUsedOptions,
   isTakenBy,

@@ -3,23 +3,23 @@
 import { CodedError, GPU_KIND_CHOICES, IMAGE_NAME, LIMITS } from '../../base/index.ts'
 import {
   choiceKind,
+  integerKind,
   labelsKind,
+  parseValueOrThrow,
   pathNamesKind,
   type Ranges,
   Refused,
   rangesKind,
   textKind,
-  valueFrom,
-  wholeKind,
   wordKind,
 } from '../../base/values/index.ts'
 import { secretName } from '../control/views/task-view.ts'
 
-export const TASK_NAME = textKind(`1 to ${LIMITS.taskNameCharsMax} characters`, LIMITS.taskNameCharsMax)
-export const SESSION = textKind(`1 to ${LIMITS.sessionCharsMax} characters`, LIMITS.sessionCharsMax)
-export const AT_ONCE = wholeKind(1, LIMITS.arrayAtOnceMax)
+export const TASK_NAME_KIND = textKind(`1 to ${LIMITS.taskNameCharsMax} characters`, LIMITS.taskNameCharsMax)
+export const SESSION_NAME_KIND = textKind(`1 to ${LIMITS.sessionCharsMax} characters`, LIMITS.sessionCharsMax)
+export const ARRAY_CONCURRENCY_KIND = integerKind(1, LIMITS.arrayAtOnceMax)
 
-export const VERSION = wordKind('a version number such as 550.54', (text) =>
+export const VERSION_NUMBER_KIND = wordKind('a version number such as 550.54', (text) =>
   /^\d{1,5}(\.\d{1,5}){0,3}$/.test(text) ? text : new Refused(),
 )
 
@@ -27,7 +27,7 @@ export const VERSION = wordKind('a version number such as 550.54', (text) =>
 const REFERENCE =
   /^(([\w.-]+[.:][\w.-]+|\[[\w:]+\](:\d+)?)\/)?[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*(:\w[\w.-]*)?(@\w+:[0-9a-f]+)?$/
 
-export const IMAGE = wordKind(
+export const IMAGE_NAME_KIND = wordKind(
   'the name of an image, such as pytorch/pytorch or ghcr.io/team/app:1.2',
   (text) => {
     const name = text.replace(/^docker:\/\//, '')
@@ -41,16 +41,22 @@ export const IMAGE = wordKind(
 const OTHER_NAMES_OF_KINDS = new Map(Object.entries({ cuda: 'nvidia', rocm: 'amd', radeon: 'amd' }))
 
 export const parseGpuKind = (text: string): string =>
-  valueFrom(choiceKind(GPU_KIND_CHOICES), '--gpu-kind', OTHER_NAMES_OF_KINDS.get(text.toLowerCase()) ?? text)
+  parseValueOrThrow(
+    choiceKind(GPU_KIND_CHOICES),
+    '--gpu-kind',
+    OTHER_NAMES_OF_KINDS.get(text.toLowerCase()) ?? text,
+  )
 
 export function parseLabels(text: string, before: readonly string[] = []): readonly string[] {
-  const labels = valueFrom(labelsKind, '--label', text)
-  return valueFrom(labelsKind, '--label', [...before, ...(labels.length === 0 ? [''] : labels)])
+  const labels = parseValueOrThrow(labelsKind, '--label', text)
+  return parseValueOrThrow(labelsKind, '--label', [...before, ...(labels.length === 0 ? [''] : labels)])
 }
 
 export function parsePathNames(text: string, before: readonly string[] = []): readonly string[] {
-  const names = valueFrom(pathNamesKind, '--path', text)
-  return valueFrom(pathNamesKind, '--path', [...new Set([...before, ...(names.length === 0 ? [''] : names)])])
+  const names = parseValueOrThrow(pathNamesKind, '--path', text)
+  return parseValueOrThrow(pathNamesKind, '--path', [
+    ...new Set([...before, ...(names.length === 0 ? [''] : names)]),
+  ])
 }
 
 /** @throws CodedError `input.invalid`, which does not echo the text, because the text could be a secret value. */
@@ -91,8 +97,11 @@ export interface ArrayIndices {
 
 export function parseArray(text: string): ArrayIndices {
   const [, numbers = text, atOnce] = /^(.*)%\s*(\d+)\s*$/.exec(text) ?? []
-  const indices = valueFrom(rangesKind(LIMITS.arrayMembersMax), '--array', numbers)
-  return { indices, atOnce: atOnce === undefined ? undefined : valueFrom(AT_ONCE, '--at-once', atOnce) }
+  const indices = parseValueOrThrow(rangesKind(LIMITS.arrayMembersMax), '--array', numbers)
+  return {
+    indices,
+    atOnce: atOnce === undefined ? undefined : parseValueOrThrow(ARRAY_CONCURRENCY_KIND, '--at-once', atOnce),
+  }
 }
 
 export type Dependencies = readonly { readonly typed: string; readonly anyEnd: boolean }[]
@@ -115,7 +124,7 @@ const DEPENDENCIES = wordKind(
 )
 
 export function parseDependencies(text: string, before: Dependencies = []): Dependencies {
-  const all = [...before, ...valueFrom(DEPENDENCIES, '--after', text)]
+  const all = [...before, ...parseValueOrThrow(DEPENDENCIES, '--after', text)]
   const got = new Set(all.map(({ typed }) => typed)).size
   const max = LIMITS.dependenciesMax
   if (got > max) throw new CodedError('limit.exceeded', { what: 'the number of tasks in --after', got, max })

@@ -7,7 +7,7 @@ import type { Protocol } from '../../net/index.ts'
 import type { Scheduler, SendResult, StopTimer, Transport } from './ports.ts'
 
 /** A dial and its handshakes take a few round trips. A peer that takes longer than this counts as unreachable. */
-export const DEMAND_TIMEOUT_MS = 2000
+export const ON_DEMAND_DIAL_TIMEOUT_MS = 2000
 
 interface Waiting {
   readonly message: Uint8Array
@@ -16,7 +16,7 @@ interface Waiting {
   readonly cancelTimer: StopTimer
 }
 
-export class DemandQueue {
+export class DialOnDemandQueue {
   private readonly transport: Transport
   private readonly scheduler: Scheduler
   private readonly protocol: Protocol

@@ -1,7 +1,7 @@
 import type { Scheduler, StopTimer } from './ports.ts'
 
 /** A scheduler that can cancel all its timers at once. A leftover timer would keep an embedding process alive after its node has stopped. */
-export class EndingScheduler implements Scheduler {
+export class CancellableScheduler implements Scheduler {
   private readonly scheduler: Scheduler
   private readonly running = new Set<StopTimer>()
   private hasEnded = false

@@ -1,10 +1,10 @@
 import type { CodedError, Logger, PeerId } from '../../base/index.ts'
-import type { Guard } from '../roles/rights.ts'
+import type { RoleGuard } from '../roles/rights.ts'
 import { ROLE_TABLE } from '../roles/role-table.ts'
 import type { Transport } from './ports.ts'
 
 /** Wraps a transport to drop messages that the sender's role does not allow. These messages have no reply, so refusals are only logged. */
-export function guardedTransport(transport: Transport, rights: Guard, logger: Logger): Transport {
+export function guardedTransport(transport: Transport, rights: RoleGuard, logger: Logger): Transport {
   const isRefused = (peer: PeerId, refusal: CodedError | undefined): boolean => {
     if (refusal !== undefined) logger.debug({ peer, err: refusal }, 'a message was refused')
     return refusal !== undefined

@@ -18,7 +18,7 @@ interface LinkWishesInit {
   readonly needs: readonly (() => Iterable<PeerId>)[]
 }
 
-export class LinkWishes {
+export class RequiredConnections {
   private readonly init: LinkWishesInit
   private cancel: StopTimer | undefined
 
@@ -46,7 +46,7 @@ export class LinkWishes {
  * The Raft peers to stay connected to. The leader needs all. Voters need each other, because each may be the next leader. A learner needs
  * only the leader, and a new leader dials the learners itself.
  */
-export function groupOf(
+export function listRequiredRaftPeers(
   status: Pick<RaftStatus, 'role' | 'leader' | 'self' | 'configuration'>,
 ): Iterable<PeerId> {
   const { role, leader, self, configuration } = status

@@ -7,7 +7,7 @@ import { isLoopback } from '../../base/values/index.ts'
 let authorities: string[] | undefined
 
 /** Honours `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, in upper or lower case. Loopback servers bypass the proxy. */
-export function requestOutside(
+export function requestExternalUrl(
   url: URL,
   options: RequestOptions,
   onAnswer: (answer: IncomingMessage) => void,

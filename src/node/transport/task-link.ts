@@ -8,9 +8,9 @@
 
 import type { CodedError, Logger, PeerId, Reason } from '../../base/index.ts'
 import { decodeTaskMessage, encodeTaskMessage, type TaskMessage } from '../../task/index.ts'
-import { FULL_RIGHTS, type Guard } from '../roles/rights.ts'
+import { FULL_RIGHTS, type RoleGuard } from '../roles/rights.ts'
 import { ROLE_TABLE } from '../roles/role-table.ts'
-import { DEMAND_TIMEOUT_MS, DemandQueue } from './demand-queue.ts'
+import { DialOnDemandQueue, ON_DEMAND_DIAL_TIMEOUT_MS } from './demand-queue.ts'
 import type { Scheduler, Transport } from './ports.ts'
 
 const RETRY_MS = 20
@@ -22,9 +22,9 @@ type TaskMessageHandler = (from: PeerId, message: TaskMessage) => void
 export class TaskLink {
   private readonly transport: Transport
   private readonly scheduler: Scheduler
-  private readonly demand: DemandQueue
+  private readonly demand: DialOnDemandQueue
   private readonly logger: Logger
-  private readonly rights: Guard
+  private readonly rights: RoleGuard
   private readonly waiting = new Map<PeerId, Uint8Array[]>()
   /** Messages that are not urgent: they leave with the next message to the peer, or after `HOLD_MS`. */
   private readonly held = new Map<PeerId, TaskMessage[]>()
@@ -32,12 +32,12 @@ export class TaskLink {
   private readonly opened = Promise.withResolvers<void>()
   private isOpen = false
 
-  constructor(transport: Transport, scheduler: Scheduler, logger: Logger, rights: Guard = FULL_RIGHTS) {
+  constructor(transport: Transport, scheduler: Scheduler, logger: Logger, rights: RoleGuard = FULL_RIGHTS) {
     this.transport = transport
     this.scheduler = scheduler
     this.logger = logger
     this.rights = rights
-    this.demand = new DemandQueue(transport, scheduler, 'task')
+    this.demand = new DialOnDemandQueue(transport, scheduler, 'task')
     transport.onMessage('task', (from, bytes) => this.handOver(from, decodeTaskMessage(bytes)))
     transport.onPeer(({ type, peer }) => {
       if (type !== 'disconnected') return
@@ -81,7 +81,7 @@ export class TaskLink {
     const bytes = encodeTaskMessage(message)
     const queue = this.waiting.get(to)
     if (queue !== undefined) queue.push(bytes)
-    else if (this.demand.send(to, bytes, DEMAND_TIMEOUT_MS, unsent) === 'full') this.wait(to, bytes)
+    else if (this.demand.send(to, bytes, ON_DEMAND_DIAL_TIMEOUT_MS, unsent) === 'full') this.wait(to, bytes)
   }
 
   private sendHeld(to: PeerId): void {

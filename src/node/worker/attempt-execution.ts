@@ -1,7 +1,7 @@
 /** The single execution that an attempt can have, from the last check before the start to the outcome. */
 
 import { CodedError, type Logger, present, toCodedError } from '../../base/index.ts'
-import { pathVariable, withPath } from '../../base/values/index.ts'
+import { expandNamedPath, pathVariable } from '../../base/values/index.ts'
 import type {
   Execution,
   ExecutionDeadline,
@@ -9,12 +9,12 @@ import type {
   ExecutionSpec,
   OutputReader,
 } from '../../exec/index.ts'
-import type { Pull } from '../../task/index.ts'
+import type { ImagePullProgress } from '../../task/index.ts'
 import {
   type Command,
   commandOf,
   functionOf,
-  isMember,
+  isGroupRankWork,
   type OfferRecord,
   type Outcome,
   type StopCause,
@@ -32,13 +32,13 @@ import {
   containerSpec,
   errorText,
   executionIdOf,
+  formatEnvOverrideNotices,
   functionSpec,
   outcomeOf,
-  overruledNotices,
 } from './execution-spec.ts'
 import type { GroupSeat } from './group-seat.ts'
 import type { WorkerContext } from './worker-context.ts'
-import { amongOwnDevices, type Prestart } from './worker-context.ts'
+import { type PrestartHook, renumberRocmDevices } from './worker-context.ts'
 
 const LINE_FEED = 0x0a
 /** A shell's exit code for "command not found". */
@@ -55,7 +55,7 @@ interface AttemptExecutionInit {
   readonly watch: AttemptWatch
   /** `undefined` for a command without files. */
   readonly files: AttemptFiles | undefined
-  readonly onPull: (pull: Pull) => void
+  readonly onPull: (pull: ImagePullProgress) => void
   readonly onStarted: (pid: number) => Promise<void>
   readonly onEnded: (outcome: Outcome) => void
   readonly stop: (cause: StopCause) => void
@@ -67,7 +67,7 @@ export class AttemptExecution {
   /** Set while the image is being pulled or the login shell's `PATH` is being read. */
   private fetching: AbortController | undefined
   private imageId: string | undefined
-  private readonly prepared: ReturnType<Prestart>[] = []
+  private readonly prepared: ReturnType<PrestartHook>[] = []
   private seat: GroupSeat | undefined
   private started: Promise<void> = Promise.resolve()
   /** Lines for the user, which precede the output of the command. */
@@ -101,7 +101,7 @@ export class AttemptExecution {
     const now = context.clock.now()
     const lost = leases?.isOfferStale(now) === true ? 'lease-lost' : leases?.tick(now)
     if (lost !== undefined) return this.notStarted(lost, 'the offer came too late: its lease is nearly over')
-    if (record.work !== undefined && isMember(record.work))
+    if (record.work !== undefined && isGroupRankWork(record.work))
       this.seat = present(context.groups, 'the groups of a worker').take(record, this.init.stop)
     if (this.files === undefined) return this.fetchImage(record)
     this.files.bring(
@@ -245,8 +245,8 @@ export class AttemptExecution {
       )
     const asked = present(commandOf(work), 'a command')
     const spec = this.specOf(record, around, asked)
-    const meant = withPaths(asked, (around ?? record).resources?.paths, context.config.paths)
-    this.notices = overruledNotices(meant.env, spec.env)
+    const meant = expandNamedPaths(asked, (around ?? record).resources?.paths, context.config.paths)
+    this.notices = formatEnvOverrideNotices(meant.env, spec.env)
     return context.executor.run(context.confine?.(record, spec) ?? spec, reader)
   }
 
@@ -257,7 +257,7 @@ export class AttemptExecution {
     // The image id is passed so that the folder's setup runs again when the image changes.
     const env = imageId === undefined ? asked.env : { ...asked.env, POPULI_IMAGE_ID: imageId }
     const inFolder = context.files().inFolder(record, around, { ...asked, env })
-    const command = withPaths(
+    const command = expandNamedPaths(
       within(around, { ...inFolder, env: { ...this.seat?.variables, ...inFolder.env } }),
       owner.resources?.paths,
       context.config.paths,
@@ -295,7 +295,7 @@ export class AttemptExecution {
     const { devices, config } = this.init.context
     return record.resources?.image === undefined
       ? devices.environmentOf(executionIdOf(record), { ...config.commandsEnv, ...env })
-      : amongOwnDevices(devices.environmentOf(executionIdOf(record)))
+      : renumberRocmDevices(devices.environmentOf(executionIdOf(record)))
   }
 
   /** The task inside which the command runs. @throws CodedError `task.ended` */
@@ -390,7 +390,7 @@ function within(around: OfferRecord | undefined, command: Command): Command {
  * Replaces each `@NAME` that the task requested with this machine's path. Any other `@` is left unchanged.
  * @throws CodedError `path.missing` when a name was removed after the task was placed.
  */
-export function withPaths(
+export function expandNamedPaths(
   command: Command,
   asked: readonly string[] | undefined,
   here: Readonly<Record<string, string>>,
@@ -399,7 +399,7 @@ export function withPaths(
   const paths = new Map(Object.entries(here).filter(([name]) => asked.includes(name)))
   const missing = asked.find((name) => !paths.has(name))
   if (missing !== undefined) throw new CodedError('path.missing', { node: 'the machine', name: missing })
-  const placed = (word: string): string => withPath(word, paths)
+  const placed = (word: string): string => expandNamedPath(word, paths)
   const [program, ...rest] = command.argv
   return {
     ...command,

@@ -3,14 +3,14 @@
  * repeats it after a reconnect, so pieces can arrive twice.
  */
 import { LIMITS } from '../../base/index.ts'
-import type { InputSource, StartedReader, WindowSize } from '../../exec/index.ts'
+import type { CommandInputSink, InputSource, WindowSize } from '../../exec/index.ts'
 import type { TaskMessage } from '../../task/index.ts'
 
 type Piece = Pick<Extract<TaskMessage, { type: 'remote_task_input' }>, 'offset' | 'chunk' | 'end'>
 
 export class AttemptInput implements InputSource {
   private readonly tell: (bytes: number) => void
-  private command: StartedReader | undefined
+  private command: CommandInputSink | undefined
   /** Where the next piece begins. */
   private takenBytes = 0
   private isEnded = false
@@ -22,7 +22,7 @@ export class AttemptInput implements InputSource {
     this.tell = tell
   }
 
-  opened(command: StartedReader): void {
+  opened(command: CommandInputSink): void {
     this.command = command
   }
 

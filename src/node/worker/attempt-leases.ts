@@ -11,7 +11,7 @@
  * number, which gives the start of the new TTL. A number that was never sent is either in the past and harmless, or in the future and
  * dropped.
  */
-import { HeldLease, planLease, RETRY_PART, type StopBudget } from '../../authority/index.ts'
+import { HeldLease, planLease, RETRY_TTL_FRACTION, type StopBudget } from '../../authority/index.ts'
 import {
   type BootMs,
   bootMs,
@@ -23,7 +23,7 @@ import {
 import { type ExecutionDeadline, NO_DEADLINE } from '../../exec/index.ts'
 import type { LeaseStart } from '../../task/index.ts'
 
-export interface Renewed {
+export interface LeaseRenewal {
   readonly sentAt: BootMs
   readonly ttlMs: number
 }
@@ -38,7 +38,7 @@ interface AttemptLeasesInit {
   readonly logger: Logger
   readonly now: () => BootMs
   /** Renews the lease at the authority. @returns when the request was sent, and the new TTL. @throws CodedError */
-  readonly renew: (deadlineMs: number) => Promise<Renewed>
+  readonly renew: (deadlineMs: number) => Promise<LeaseRenewal>
   /** Whether the known admin orders allow this node to renew leases. */
   readonly mayRenew: () => boolean
   readonly askSubmitter: (sequence: number) => void
@@ -93,7 +93,7 @@ export class AttemptLeases {
   }
 
   /** Keeps the lease of an attempt that ended before this node restarted, until its result is acknowledged. */
-  takeUp({ sentAt, ttlMs }: Renewed): void {
+  takeUp({ sentAt, ttlMs }: LeaseRenewal): void {
     this.wasRenewed = true
     this.authority = this.held(sentAt, ttlMs)
   }
@@ -196,7 +196,7 @@ export class AttemptLeases {
   }
 
   private async renew(authority: HeldLease, now: BootMs): Promise<void> {
-    const isRepeated = now >= authority.plan.renewAt + authority.ttlMs * RETRY_PART
+    const isRepeated = now >= authority.plan.renewAt + authority.ttlMs * RETRY_TTL_FRACTION
     if (isRepeated && !this.isBound && this.init.attachedTtlMs === undefined) this.init.unrenewed()
     this.wasRenewed = true
     try {

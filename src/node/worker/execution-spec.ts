@@ -4,9 +4,9 @@ import {
   CodedError,
   type ErrorShape,
   type ExecutionId,
+  formatMemory,
   hasLimits,
   LIMITS,
-  memoryText,
   type Resources,
 } from '../../base/index.ts'
 import type { DeviceFile } from '../../exec/index.ts'
@@ -94,7 +94,7 @@ export function containerSpec(
 }
 
 /** A line for each variable of `--env` that the node has replaced. Values stay out, because they may be secret. */
-export function overruledNotices(
+export function formatEnvOverrideNotices(
   asked: Readonly<Record<string, string>>,
   given: Readonly<Record<string, string>>,
 ): string {
@@ -161,7 +161,7 @@ function memoryFailure(
   if (shortage === undefined || exitCode === 0) return {}
   const error =
     shortage === 'limit' && mib !== undefined
-      ? `the command needed more memory than its limit of ${memoryText(mib)}`
+      ? `the command needed more memory than its limit of ${formatMemory(mib)}`
       : 'the machine had no memory left for the command'
   return { outOfMemory: true, error }
 }

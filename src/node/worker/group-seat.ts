@@ -7,18 +7,18 @@ import { CodedError, LIMITS, type PeerId, present } from '../../base/index.ts'
 import type { LinkFacts } from '../../net/index.ts'
 import {
   type GroupMember,
-  type Meeting,
+  type GroupRendezvous,
   type Membership,
   membershipOf,
   type OfferRecord,
-  type SeatAnswer,
+  type RankStatusAnswer,
+  rankStatusAnswerSchema,
+  rankStatusRequestSchema,
   type StopCause,
-  seatAnswerSchema,
-  seatRequestSchema,
 } from '../../task/index.ts'
 import { peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import { GIVES, RUNS } from '../roles/role-table.ts'
+import { EXECUTING_ROLES, SUBMITTING_ROLES } from '../roles/role-table.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 
 const POLL_MS = 1000
@@ -30,19 +30,19 @@ export interface SeatContext {
   readonly scheduler: Scheduler
 }
 
-const ABOUT_SEAT = { input: seatRequestSchema, output: seatAnswerSchema }
+const ABOUT_SEAT = { input: rankStatusRequestSchema, output: rankStatusAnswerSchema }
 /** Sent by the group's submitter to poll or start a rank. */
-export const LEAD_SEAT = peerRequest('group.lead', { roles: GIVES, ...ABOUT_SEAT })
+export const LEAD_SEAT = peerRequest('group.lead', { roles: SUBMITTING_ROLES, ...ABOUT_SEAT })
 /** Sent by the worker of another rank to check this rank's state. */
-export const WATCH_SEAT = peerRequest('group.watch', { roles: RUNS, ...ABOUT_SEAT })
+export const WATCH_SEAT = peerRequest('group.watch', { roles: EXECUTING_ROLES, ...ABOUT_SEAT })
 
 /** @returns `undefined` when the worker does not answer. */
 export async function askSeat(
   rpc: Rpc,
   request: typeof LEAD_SEAT,
   { peer, taskId }: GroupMember,
-  meeting?: Meeting,
-): Promise<SeatAnswer | undefined> {
+  meeting?: GroupRendezvous,
+): Promise<RankStatusAnswer | undefined> {
   try {
     return await rpc.request(peer, request, { taskId, ...(meeting && { meeting }) }, ANSWER_MS)
   } catch (thrown) {
@@ -96,7 +96,7 @@ export class GroupSeat {
   }
 
   /** Answers the submitter's poll on whether this rank is ready. @param port a free port on this machine. */
-  agree(port: number): SeatAnswer {
+  agree(port: number): RankStatusAnswer {
     const { scheduler, transport } = this.context
     this.ledAt = scheduler.now()
     const links: LinkFacts[] = []
@@ -115,7 +115,7 @@ export class GroupSeat {
     return { state: 'agreed', meeting: { address: this.agreedEnd.address, port } }
   }
 
-  start({ address, port }: Meeting): void {
+  start({ address, port }: GroupRendezvous): void {
     const { launch, agreedEnd, membership, gpus } = this
     if (launch === undefined || agreedEnd === undefined) return
     this.launch = undefined
@@ -159,4 +159,4 @@ export class GroupSeat {
   }
 }
 
-const unfit = (why: string): SeatAnswer => ({ state: 'unfit', why })
+const unfit = (why: string): RankStatusAnswer => ({ state: 'unfit', why })

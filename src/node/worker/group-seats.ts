@@ -1,7 +1,7 @@
 /** Tracks the group ranks on this worker and answers requests about them. */
 
 import { LIMITS, type PeerId } from '../../base/index.ts'
-import type { Meeting, OfferRecord, SeatAnswer, StopCause } from '../../task/index.ts'
+import type { GroupRendezvous, OfferRecord, RankStatusAnswer, StopCause } from '../../task/index.ts'
 import { GroupSeat, LEAD_SEAT, type SeatContext, WATCH_SEAT } from './group-seat.ts'
 
 /** The default port of `torchrun`, used in simulations, which have no sockets. */
@@ -39,7 +39,11 @@ export class GroupSeats {
     if (this.completed.size > LIMITS.groupCompletedKeptMax) this.completed.delete(oldest)
   }
 
-  private async led(from: PeerId, taskId: string, meeting: Meeting | undefined): Promise<SeatAnswer> {
+  private async led(
+    from: PeerId,
+    taskId: string,
+    meeting: GroupRendezvous | undefined,
+  ): Promise<RankStatusAnswer> {
     const seat = this.seats.get(taskId)
     if (seat?.submitter !== from) return { state: 'absent' }
     if (meeting === undefined) return seat.agree((await this.init.freePort?.()) ?? USUAL_PORT)
@@ -47,7 +51,7 @@ export class GroupSeats {
     return this.stateOf(taskId)
   }
 
-  private stateOf(taskId: string): SeatAnswer {
+  private stateOf(taskId: string): RankStatusAnswer {
     const seat = this.seats.get(taskId)
     if (seat === undefined) return { state: this.completed.has(taskId) ? 'completed' : 'absent' }
     return { state: seat.variables === undefined ? 'preparing' : 'running' }

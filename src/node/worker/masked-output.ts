@@ -4,7 +4,7 @@ import { LIMITS } from '../../base/index.ts'
 import type { Outcome, OutputPiece } from '../../task/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { AttemptOutput } from './attempt-output.ts'
-import { maskedText, type Pattern, SecretMask } from './secret-mask.ts'
+import { maskedText, SecretMask, type SecretPattern } from './secret-mask.ts'
 
 type Stream = OutputPiece['stream']
 
@@ -13,7 +13,7 @@ const LINE_FEED = 0x0a
 
 export class MaskedOutput implements AttemptOutput {
   private readonly output: AttemptOutput
-  private readonly patterns: readonly Pattern[]
+  private readonly patterns: readonly SecretPattern[]
   private readonly scheduler: Pick<Scheduler, 'after'>
   private readonly masks: Readonly<Record<Stream, SecretMask>>
   private readonly timers = new Map<Stream, StopTimer>()
@@ -21,7 +21,11 @@ export class MaskedOutput implements AttemptOutput {
   private last: Promise<void> = Promise.resolve()
   private isLineOpen = false
 
-  constructor(output: AttemptOutput, patterns: readonly Pattern[], scheduler: Pick<Scheduler, 'after'>) {
+  constructor(
+    output: AttemptOutput,
+    patterns: readonly SecretPattern[],
+    scheduler: Pick<Scheduler, 'after'>,
+  ) {
     this.output = output
     this.patterns = patterns
     this.scheduler = scheduler

@@ -21,7 +21,7 @@ interface DeviceRelease {
   prove(processes: readonly ProcessIdentity[], by: BootMs | undefined): Promise<boolean>
 }
 
-export class ProvenExecutor implements Executor {
+export class GpuReleaseExecutor implements Executor {
   private readonly executor: Executor
   private readonly devices: DeviceRelease
   private readonly proofMs: number

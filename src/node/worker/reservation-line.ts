@@ -6,44 +6,51 @@
  * waits for at most one generation of smaller tasks (ADR 0082).
  */
 
-import { type Amount, lackOf, minus, NO_AMOUNT, type PeerId, plus } from '../../base/index.ts'
+import {
+  addAmounts,
+  findShortResource,
+  NO_AMOUNT,
+  type PeerId,
+  type ResourceAmount,
+  subtractAmounts,
+} from '../../base/index.ts'
 
 interface Request {
   readonly submitter: PeerId
   readonly taskId: number
-  readonly need: Amount
+  readonly need: ResourceAmount
   readonly priority: number
 }
 
 /** A queued request. `turn` is its arrival sequence number. */
-export interface Ticket extends Request {
+export interface ReservationTicket extends Request {
   readonly turn: number
 }
 
 interface LinePosition {
   /** The tickets whose resources are available. */
-  readonly ready: ReadonlySet<Ticket>
+  readonly ready: ReadonlySet<ReservationTicket>
   /** The resources that ready and due tickets withhold from later tickets. */
-  readonly heldBack: ReadonlyMap<Ticket, Amount>
+  readonly heldBack: ReadonlyMap<ReservationTicket, ResourceAmount>
   /** The resources left for a task at the end of the queue. */
-  readonly free: Amount
+  readonly free: ResourceAmount
 }
 
-export class ReservationLine {
-  private waiting: Ticket[] = []
-  private readonly holders = new Set<Ticket>()
+export class ReservationQueue {
+  private waiting: ReservationTicket[] = []
+  private readonly holders = new Set<ReservationTicket>()
   private turns = 0
 
-  get held(): ReadonlySet<Ticket> {
+  get held(): ReadonlySet<ReservationTicket> {
     return this.holders
   }
 
-  get tickets(): readonly Ticket[] {
+  get tickets(): readonly ReservationTicket[] {
     return this.waiting
   }
 
   /** Enqueues a request. A task that is already queued keeps its sequence number. */
-  join(request: Request): Ticket {
+  join(request: Request): ReservationTicket {
     const { submitter, taskId, priority } = request
     const before = this.waiting.find((one) => one.taskId === taskId && one.submitter === submitter)
     if (before !== undefined) this.leave(before)
@@ -56,38 +63,42 @@ export class ReservationLine {
   }
 
   /** Removes a waiting ticket from the queue, or releases the resources that a ticket holds. */
-  leave(ticket: Ticket): void {
+  leave(ticket: ReservationTicket): void {
     if (!this.holders.delete(ticket)) this.waiting = this.waiting.filter((one) => one !== ticket)
   }
 
   /** @param available the machine's total for all reservations. @returns the lacking resource, if the ticket is not ready. */
-  take(ticket: Ticket, available: Amount): 'cores' | 'memory' | undefined {
+  take(ticket: ReservationTicket, available: ResourceAmount): 'cores' | 'memory' | undefined {
     const { ready, free } = this.position(available, ticket)
     this.leave(ticket)
-    if (!ready.has(ticket)) return lackOf(ticket.need, free) ?? 'cores'
+    if (!ready.has(ticket)) return findShortResource(ticket.need, free) ?? 'cores'
     this.holders.add(ticket)
     return undefined
   }
 
   /** @param last stop evaluating the queue at this ticket. */
-  position(available: Amount, last?: Ticket): LinePosition {
-    const ready = new Set<Ticket>()
-    const heldBack = new Map<Ticket, Amount>()
-    let free = minus(available, this.heldBefore(Number.POSITIVE_INFINITY))
+  position(available: ResourceAmount, last?: ReservationTicket): LinePosition {
+    const ready = new Set<ReservationTicket>()
+    const heldBack = new Map<ReservationTicket, ResourceAmount>()
+    let free = subtractAmounts(available, this.heldBefore(Number.POSITIVE_INFINITY))
     for (const ticket of this.waiting) {
       const { need, turn } = ticket
-      if (lackOf(need, free) === undefined) ready.add(ticket)
+      if (findShortResource(need, free) === undefined) ready.add(ticket)
       if (ticket === last) break
-      if (!ready.has(ticket) && lackOf(need, minus(available, this.heldBefore(turn))) !== undefined) continue
+      if (
+        !ready.has(ticket) &&
+        findShortResource(need, subtractAmounts(available, this.heldBefore(turn))) !== undefined
+      )
+        continue
       heldBack.set(ticket, need)
-      free = minus(free, need)
+      free = subtractAmounts(free, need)
     }
     return { ready, heldBack, free }
   }
 
-  private heldBefore(turn: number): Amount {
+  private heldBefore(turn: number): ResourceAmount {
     let sum = NO_AMOUNT
-    for (const holder of this.holders) if (holder.turn < turn) sum = plus(sum, holder.need)
+    for (const holder of this.holders) if (holder.turn < turn) sum = addAmounts(sum, holder.need)
     return sum
   }
 }

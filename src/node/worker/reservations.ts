@@ -6,24 +6,24 @@
 
 import { z } from 'zod'
 import {
-  type Amount,
+  addAmounts,
   type ExecutionId,
+  findShortResource,
   LIMITS,
-  lackOf,
   NO_AMOUNT,
   type PeerId,
-  plus,
   type Reason,
+  type ResourceAmount,
   reservationOf,
 } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { OfferRecord } from '../../task/index.ts'
 import { peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import { GIVES } from '../roles/role-table.ts'
+import { SUBMITTING_ROLES } from '../roles/role-table.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { executionIdOf } from './execution-spec.ts'
-import { ReservationLine, type Ticket } from './reservation-line.ts'
+import { ReservationQueue, type ReservationTicket } from './reservation-line.ts'
 
 /** The long-poll timeout of a claim request. A claim that is not renewed within three times this period is dropped. */
 export const CLAIM_POLL_MS = 2000
@@ -41,7 +41,7 @@ export type Claim = z.output<typeof claimSchema>
 
 /** Replaces the submitter's claims. A long poll: returns the ready claims as soon as they differ from `ready`. */
 export const CLAIM = peerRequest('worker.claim', {
-  roles: GIVES,
+  roles: SUBMITTING_ROLES,
   input: z.object({
     claims: z.array(claimSchema).max(LIMITS.claimsMax),
     ready: z.array(taskNumber).max(LIMITS.claimsMax),
@@ -55,7 +55,7 @@ export const shortPeer = (peer: PeerId): string => peer.slice(-12)
 /** The measurements of this machine. */
 export interface MachineMeter {
   /** The cores and memory that the machine offers to tasks. */
-  readonly total: Amount
+  readonly total: ResourceAmount
   /** Memory that a new program could have. */
   availableMib(): number
   /** The memory that the execution currently uses, which `availableMib` excludes. */
@@ -74,18 +74,18 @@ interface ReservationsInit {
 }
 
 interface Claimant {
-  readonly tickets: readonly Ticket[]
+  readonly tickets: readonly ReservationTicket[]
   readonly stopExpiry: StopTimer
   /** Answers the pending long poll if the ready claims have changed or `isLast` is set. */
-  readonly answer: (ready: ReadonlySet<Ticket>, isLast: boolean) => void
+  readonly answer: (ready: ReadonlySet<ReservationTicket>, isLast: boolean) => void
 }
 
 export class Reservations {
   private readonly init: ReservationsInit
-  private readonly line = new ReservationLine()
-  private readonly tickets = new Map<ExecutionId, Ticket>()
+  private readonly line = new ReservationQueue()
+  private readonly tickets = new Map<ExecutionId, ReservationTicket>()
   /** For each waiting offer, the function that ends its wait. */
-  private readonly offers = new Map<Ticket, () => void>()
+  private readonly offers = new Map<ReservationTicket, () => void>()
   private readonly claimants = new Map<PeerId, Claimant>()
   private stopPoll: StopTimer | undefined
   private otherUse = NO_AMOUNT
@@ -130,7 +130,7 @@ export class Reservations {
     if (need === undefined) return undefined
     const ticket = this.ticketOf(record)
     if (ticket === undefined)
-      return `${lackOf(need, this.init.machine?.total ?? NO_AMOUNT) ?? 'cores'}_missing`
+      return `${findShortResource(need, this.init.machine?.total ?? NO_AMOUNT) ?? 'cores'}_missing`
     const lack = this.line.take(ticket, this.available)
     return lack && `${lack}_taken`
   }
@@ -156,12 +156,12 @@ export class Reservations {
     const { machine } = this.init
     if (machine === undefined) return {}
     const { available } = this
-    const entries = new Map<string | undefined, Amount & { readonly tasks: number }>()
-    const add = (name: string | undefined, need: Amount, tasks: number): void => {
+    const entries = new Map<string | undefined, ResourceAmount & { readonly tasks: number }>()
+    const add = (name: string | undefined, need: ResourceAmount, tasks: number): void => {
       const isListed = entries.has(name) || entries.size < LIMITS.recordedSubmittersMax
       const by = isListed ? name : undefined
       const before = entries.get(by) ?? { ...NO_AMOUNT, tasks: 0 }
-      entries.set(by, { ...plus(before, need), tasks: before.tasks + tasks })
+      entries.set(by, { ...addAmounts(before, need), tasks: before.tasks + tasks })
     }
     for (const { submitter, need } of this.line.held) add(shortPeer(submitter), need, Number(need.cores > 0))
     const heldCores = [...entries.values()].reduce((sum, { cores }) => sum + cores, 0)
@@ -188,10 +188,10 @@ export class Reservations {
   }
 
   /** `undefined` for a task that reserves nothing, or more than the machine has. */
-  private ticketOf(record: OfferRecord): Ticket | undefined {
+  private ticketOf(record: OfferRecord): ReservationTicket | undefined {
     const { submitter, taskId, resources, priority = LIMITS.taskPriorityDefault } = record
     const need = reservationOf(resources)
-    if (need === undefined || lackOf(need, this.init.machine?.total ?? NO_AMOUNT) !== undefined)
+    if (need === undefined || findShortResource(need, this.init.machine?.total ?? NO_AMOUNT) !== undefined)
       return undefined
     const execution = executionIdOf(record)
     const ticket = this.tickets.get(execution) ?? this.line.join({ submitter, taskId, need, priority })
@@ -200,7 +200,7 @@ export class Reservations {
   }
 
   /** The memory is measured only if a task waits for some. */
-  private get available(): Amount {
+  private get available(): ResourceAmount {
     const { total = NO_AMOUNT } = this.init.machine ?? {}
     const isAsked = this.line.tickets.some(({ need }) => need.memoryMib > 0)
     return isAsked ? { ...total, memoryMib: this.usableMib } : total
@@ -268,7 +268,7 @@ export class Reservations {
   }
 }
 
-const recorded = ({ cores, memoryMib }: Amount): { cores: number; memory_mib: number } => ({
+const recorded = ({ cores, memoryMib }: ResourceAmount): { cores: number; memory_mib: number } => ({
   cores: Number(cores.toFixed(3)),
   memory_mib: Math.round(memoryMib),
 })

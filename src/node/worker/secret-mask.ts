@@ -5,13 +5,15 @@ import { LIMITS } from '../../base/index.ts'
 const ASTERISK = 0x2a
 const NOTHING = Buffer.alloc(0)
 
-export interface Pattern {
+export interface SecretPattern {
   readonly name: string
   readonly bytes: Buffer
 }
 
 /** The lines of a value are masked separately too, because terminals and loggers change line breaks. */
-export function patternsOf(secrets: readonly (readonly [string, string])[]): readonly Pattern[] {
+export function buildSecretPatterns(
+  secrets: readonly (readonly [string, string])[],
+): readonly SecretPattern[] {
   return secrets.flatMap(([name, value]) =>
     [...new Set([value, ...value.split('\n')].map((text) => text.trim()))]
       .filter((text) => text.length >= LIMITS.maskedSecretCharsMin)
@@ -22,13 +24,13 @@ export function patternsOf(secrets: readonly (readonly [string, string])[]): rea
 export class SecretMask {
   /** The names of the secrets found in the stream so far. */
   readonly found = new Set<string>()
-  private readonly patterns: readonly Pattern[]
+  private readonly patterns: readonly SecretPattern[]
   /** The longest suffix of the stream that is a prefix of a secret. */
   private tail: Buffer = NOTHING
   /** The part of `tail` that has not been emitted yet. It may already contain asterisks for another secret. */
   private held: Buffer = NOTHING
 
-  constructor(patterns: readonly Pattern[]) {
+  constructor(patterns: readonly SecretPattern[]) {
     this.patterns = patterns
   }
 
@@ -83,7 +85,7 @@ function beginningAtEnd(bytes: Buffer, value: Buffer): number | undefined {
 }
 
 /** Masks the secrets in a text, including a partial secret at the end of a truncated text. */
-export function maskedText(patterns: readonly Pattern[], text: string): string {
+export function maskedText(patterns: readonly SecretPattern[], text: string): string {
   const mask = new SecretMask(patterns)
   const most = mask.take(Buffer.from(text))
   const rest = Buffer.from(mask.release())

@@ -32,18 +32,18 @@ import {
   type WorkerEffect,
   type WorkerEvent,
 } from '../../task/index.ts'
-import { DEMAND_TIMEOUT_MS } from '../transport/demand-queue.ts'
+import { ON_DEMAND_DIAL_TIMEOUT_MS } from '../transport/demand-queue.ts'
 import { AttemptExecution } from './attempt-execution.ts'
 import { attemptFiles } from './attempt-files.ts'
 import { AttemptInput } from './attempt-input.ts'
-import { AttemptLeases, type Renewed } from './attempt-leases.ts'
+import { AttemptLeases, type LeaseRenewal } from './attempt-leases.ts'
 import type { AttemptOutput, SendOutput } from './attempt-output.ts'
 import { AttemptWatch } from './attempt-watch.ts'
 import { executionIdOf } from './execution-spec.ts'
 import { MaskedOutput } from './masked-output.ts'
 import { OutputSpool } from './output-spool.ts'
 import { OutputWindow } from './output-window.ts'
-import { patternsOf } from './secret-mask.ts'
+import { buildSecretPatterns } from './secret-mask.ts'
 import type { WorkerContext } from './worker-context.ts'
 
 /** How long start and result messages are delayed for batching while more offers are queued on this worker. */
@@ -298,7 +298,7 @@ export class WorkerAttempt {
     if (message.type === 'remote_task_result') this.untold = undefined
     this.tell()
     const { submitter } = this.task
-    if (!this.isReachable()) transport.want(submitter, DEMAND_TIMEOUT_MS)
+    if (!this.isReachable()) transport.want(submitter, ON_DEMAND_DIAL_TIMEOUT_MS)
     else if (message.type === 'remote_task_result' && this.isOneOfMany)
       link.sendSoon(submitter, message, BUSY_RESULT_MS)
     else link.send(submitter, message)
@@ -329,7 +329,7 @@ export class WorkerAttempt {
     return attemptFields(record.idempotencyKey, record)
   }
 
-  private async renew(deadlineMs: number): Promise<Renewed> {
+  private async renew(deadlineMs: number): Promise<LeaseRenewal> {
     const { ttlMs } = this
     const leaseId = present(this.task.record.leaseId, 'lease to renew')
     const command = { type: 'lease.renew', leaseId, ttlMs } as const
@@ -449,7 +449,7 @@ export class WorkerAttempt {
     const inside = work && commandOf(work)?.inside
     const around = inside === undefined ? undefined : this.context.taskAround(inside, submitter)
     if (!hasSecrets(work) && !hasSecrets(around?.work)) return undefined
-    const patterns = patternsOf([...secretsToMask(work), ...secretsToMask(around?.work)])
+    const patterns = buildSecretPatterns([...secretsToMask(work), ...secretsToMask(around?.work)])
     return patterns.length === 0 ? undefined : new MaskedOutput(output, patterns, this.context.scheduler)
   }
 

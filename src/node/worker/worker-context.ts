@@ -18,7 +18,14 @@ import type {
   OutputReader,
 } from '../../exec/index.ts'
 import type { AdminState } from '../../membership/index.ts'
-import type { Command, FilesProgress, OfferRecord, Outcome, OutputLogs, Pull } from '../../task/index.ts'
+import type {
+  Command,
+  FilesProgress,
+  ImagePullProgress,
+  OfferRecord,
+  Outcome,
+  OutputLogs,
+} from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventSources } from '../events/event-sources.ts'
@@ -35,7 +42,7 @@ export interface Executor {
 /** The images of this machine's container engine. */
 export interface ContainerImages {
   /** Pulls the image if it is missing. @returns its id. @throws CodedError `container.*` */
-  fetch(image: string, report: (pull: Pull) => void, signal: AbortSignal): Promise<string>
+  fetch(image: string, report: (pull: ImagePullProgress) => void, signal: AbortSignal): Promise<string>
 }
 
 /** Runs the functions that the embedding program has registered at this node. */
@@ -69,7 +76,7 @@ export interface TaskDevices {
 }
 
 /** ROCm numbers only the GPUs whose device files it finds, so in a container or a sandbox the task's GPUs start at index 0. */
-export function amongOwnDevices(env: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+export function renumberRocmDevices(env: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   const positions = env['HIP_VISIBLE_DEVICES']
   return positions && env['ROCR_VISIBLE_DEVICES'] ? { ...env, ROCR_VISIBLE_DEVICES: positions } : env
 }
@@ -108,7 +115,7 @@ export interface TaskFiles {
 }
 
 /** Runs on the worker just before a command starts. @throws CodedError, which fails the attempt */
-export type Prestart = (task: {
+export type PrestartHook = (task: {
   readonly execution: ExecutionId
   readonly submitter: PeerId
   readonly resources: Resources
@@ -144,7 +151,7 @@ export interface WorkerContext {
   readonly devices: TaskDevices
   readonly reservations: { readonly hasWorkAhead: boolean }
   readonly files: () => TaskFiles
-  readonly prestartHooks?: () => readonly Prestart[]
+  readonly prestartHooks?: () => readonly PrestartHook[]
   readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv' | 'runsNoCommands'>
   readonly groups?: GroupSeats
   readonly authority: AuthorityClient
@@ -172,4 +179,4 @@ export interface WorkerContext {
 }
 
 /** Time allowed after KILL to prove that no process is left: enough for a few reads of the process table on a busy machine. */
-export const PROOF_MS = 250
+export const TERMINATION_PROOF_MS = 250

@@ -5,9 +5,9 @@
 import {
   CodedError,
   type ExecutionId,
+  findLimitBlockers,
   type LeaseId,
   LIMITS,
-  limitObjections,
   type PeerId,
   type Reason,
   reservationOf,
@@ -19,6 +19,7 @@ import { blockerOf, isDrainOver } from '../../membership/index.ts'
 import {
   attemptKey,
   attemptNameIn,
+  copyAttemptFields,
   deadlineLeftMs,
   decodeOfferRecord,
   type Envelope,
@@ -30,7 +31,6 @@ import {
   offerFromEnvelope,
   readableRecords,
   type StopCause,
-  sameAttempt,
   type TaskMessage,
 } from '../../task/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
@@ -355,7 +355,7 @@ export class Worker {
     const waits = mayWait ? [reservations.wait(record), devices.renewFor?.(record)] : []
     if (waits.some((one) => one !== undefined)) return void this.defer(envelope, record, Promise.all(waits))
     const lack =
-      limitObjections(record.resources, limitBlockers)[0] ??
+      findLimitBlockers(record.resources, limitBlockers)[0] ??
       (this.isFullFor(record) ? 'worker_full' : (reservations.take(record) ?? devices.take(record)))
     if (lack === undefined) return void this.adopt(record).handle({ type: 'offered' })
     reservations.giveBack(executionIdOf(record))
@@ -420,7 +420,12 @@ export class Worker {
   }
 
   private sayRefused(to: PeerId, message: TaskMessage, detail: Reason): void {
-    this.init.link.send(to, { type: 'remote_task_ack', ...sameAttempt(message), accepted: false, detail })
+    this.init.link.send(to, {
+      type: 'remote_task_ack',
+      ...copyAttemptFields(message),
+      accepted: false,
+      detail,
+    })
   }
 
   private refusal(from: PeerId, envelope: Envelope): Reason | undefined {

@@ -1,7 +1,7 @@
 /** Reads optional kernel files. A missing or unreadable file or folder counts as empty. */
 import { readdirSync, readFileSync } from 'node:fs'
 
-export function textOf(path: string): string {
+export function readKernelFile(path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch {
@@ -9,7 +9,7 @@ export function textOf(path: string): string {
   }
 }
 
-export function entriesOf(folder: string): readonly string[] {
+export function listKernelFolder(folder: string): readonly string[] {
   try {
     return readdirSync(folder)
   } catch {

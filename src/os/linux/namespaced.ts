@@ -1,11 +1,11 @@
 /** Identifies a container's processes. Every account can read these `/proc` files, whatever the process has done to its environment. */
 import { readFileSync } from 'node:fs'
-import { orUndefined } from './processes.ts'
+import { tryReadProcFile } from './processes.ts'
 
 /** Whether any mount path of the process contains `part`. */
 export function hasMount(pid: number, part: string): boolean {
   try {
-    return orUndefined(() => readFileSync(`/proc/${pid}/mountinfo`, 'latin1'))?.includes(part) === true
+    return tryReadProcFile(() => readFileSync(`/proc/${pid}/mountinfo`, 'latin1'))?.includes(part) === true
   } catch (error) {
     // A process that is ending has no mounts any more.
     if ((error as NodeJS.ErrnoException).code === 'EINVAL') return false
@@ -15,7 +15,7 @@ export function hasMount(pid: number, part: string): boolean {
 
 /** The pid of a process inside its container; `undefined` if it is in our pid namespace or has ended. */
 export function innerPidOf(pid: number): number | undefined {
-  const status = orUndefined(() => readFileSync(`/proc/${pid}/status`, 'utf8')) ?? ''
+  const status = tryReadProcFile(() => readFileSync(`/proc/${pid}/status`, 'utf8')) ?? ''
   const inner = /^NSpid:.*\d\t(\d+)$/m.exec(status)?.[1]
   return inner === undefined ? undefined : Number(inner)
 }

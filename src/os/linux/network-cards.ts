@@ -1,7 +1,7 @@
 /** The hardware behind a network interface. Only a physical card receives packets while the machine sleeps. */
 
 import { join } from 'node:path'
-import { entriesOf, textOf } from './kernel-files.ts'
+import { listKernelFolder, readKernelFile } from './kernel-files.ts'
 
 export interface NetworkCard {
   readonly name: string
@@ -12,11 +12,13 @@ export interface NetworkCard {
 }
 
 /** The interface itself if it is a card, or the cards below a bridge, a bond or a VLAN. */
-export function cardsBehind(name: string, system = '/sys/class/net'): readonly NetworkCard[] {
-  const entries = entriesOf(join(system, name))
+export function findPhysicalCards(name: string, system = '/sys/class/net'): readonly NetworkCard[] {
+  const entries = listKernelFolder(join(system, name))
   if (!entries.includes('device'))
-    return entries.flatMap((entry) => (entry.startsWith('lower_') ? cardsBehind(entry.slice(6), system) : []))
-  const read = (path: string): string => textOf(join(system, name, path)).trim()
+    return entries.flatMap((entry) =>
+      entry.startsWith('lower_') ? findPhysicalCards(entry.slice(6), system) : [],
+    )
+  const read = (path: string): string => readKernelFile(join(system, name, path)).trim()
   const wakeup = read('device/power/wakeup')
   return [
     {

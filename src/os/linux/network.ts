@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { isMacos } from '../macos/programs.ts'
-import { entriesOf, textOf } from './kernel-files.ts'
+import { listKernelFolder, readKernelFile } from './kernel-files.ts'
 
 /**
  * `overlay`: WireGuard, Tailscale, ZeroTier or another tunnel. `containers`: a bridge for containers or virtual machines
@@ -23,15 +23,18 @@ export function kindOfInterface(name: string, system: string = SYSTEM): Interfac
   if (OVERLAY_NAME.test(name)) return 'overlay'
   if (isMacos()) return kindOnMacos(name)
   const folder = join(system, name)
-  const type = /^DEVTYPE=(.*)$/m.exec(textOf(join(folder, 'uevent')))?.[1]
-  if (type === 'wireguard' || (Number(textOf(join(folder, 'tun_flags'))) & IFF_TUN) !== 0) return 'overlay'
+  const type = /^DEVTYPE=(.*)$/m.exec(readKernelFile(join(folder, 'uevent')))?.[1]
+  if (type === 'wireguard' || (Number(readKernelFile(join(folder, 'tun_flags'))) & IFF_TUN) !== 0)
+    return 'overlay'
   if (CONTAINERS_NAME.test(name)) return 'containers'
-  const entries = entriesOf(folder)
+  const entries = listKernelFolder(folder)
   if (entries.includes('device')) return 'hardware'
   if (type !== 'bridge') return 'other'
   // A home server with virtual machines has its network card in a bridge, which then has the address.
-  const ports = entriesOf(join(folder, 'brif'))
-  return ports.some((port) => entriesOf(join(system, port)).includes('device')) ? 'hardware' : 'containers'
+  const ports = listKernelFolder(join(folder, 'brif'))
+  return ports.some((port) => listKernelFolder(join(system, port)).includes('device'))
+    ? 'hardware'
+    : 'containers'
 }
 
 /** Wi-Fi and Ethernet are `en0`, `en1` and so on. Virtual machines are behind `bridge100` and following, and ZeroTier uses `feth`. */
@@ -43,13 +46,14 @@ function kindOnMacos(name: string): InterfaceKind {
 
 /** `undefined` on systems without these files. `/proc` comes first because in a container `/sys` can describe the host. */
 export function mtuOf(name: string): number | undefined {
-  const text = textOf(`/proc/sys/net/ipv6/conf/${name}/mtu`) || textOf(`${SYSTEM}/${name}/mtu`)
+  const text =
+    readKernelFile(`/proc/sys/net/ipv6/conf/${name}/mtu`) || readKernelFile(`${SYSTEM}/${name}/mtu`)
   return text === '' ? undefined : Number(text)
 }
 
 /** The interfaces with an IPv4 default route. Each line of Linux's route table begins with the interface and the destination. */
-export function defaultInterfaces(): ReadonlySet<string> {
-  const routes = textOf('/proc/self/net/route').matchAll(/^(\S+)\t0{8}\t.*$/gm)
+export function readDefaultRouteInterfaces(): ReadonlySet<string> {
+  const routes = readKernelFile('/proc/self/net/route').matchAll(/^(\S+)\t0{8}\t.*$/gm)
   return new Set([...routes].map(([, name = '']) => name))
 }
 
@@ -57,8 +61,8 @@ export function defaultInterfaces(): ReadonlySet<string> {
 const ANSWERED = 0x2
 
 /** Linux's ARP table: MAC addresses by IPv4 address. Empty on other systems, which therefore skip checks of the local network. */
-export function hardwareNeighbours(): ReadonlyMap<string, string> {
-  const rows = textOf('/proc/self/net/arp').trim().split('\n').slice(1)
+export function readArpTable(): ReadonlyMap<string, string> {
+  const rows = readKernelFile('/proc/self/net/arp').trim().split('\n').slice(1)
   const fields = rows.map((row) => row.split(/\s+/))
   return new Map(
     fields.flatMap(([host = '', , flags, mac = '']) =>

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { entriesOf, textOf } from './kernel-files.ts'
+import { listKernelFolder, readKernelFile } from './kernel-files.ts'
 
 /** Every CUDA program opens these. WSL has only the last one, for all GPUs. */
 const SHARED = ['nvidiactl', 'nvidia-uvm', 'nvidia-uvm-tools', 'dxg']
@@ -14,19 +14,19 @@ interface NvidiaNodes {
 }
 
 /** The device nodes needed for these GPUs. The driver's files do not list MIG instances, so a MIG instance gets all device nodes. */
-export function nvidiaNodes(uuids: readonly string[], root = '/'): NvidiaNodes {
+export function findNvidiaDeviceNodes(uuids: readonly string[], root = '/'): NvidiaNodes {
   if (uuids.length === 0) return { paths: [], isExact: true }
   const folder = join(root, 'proc/driver/nvidia/gpus')
   const minors = new Map(
-    entriesOf(folder).map((address) => {
-      const text = textOf(join(folder, address, 'information')) ?? ''
+    listKernelFolder(folder).map((address) => {
+      const text = readKernelFile(join(folder, address, 'information')) ?? ''
       return [/^GPU UUID:\s*(\S+)/m.exec(text)?.[1], /^Device Minor:\s*(\d+)/m.exec(text)?.[1]]
     }),
   )
   const isExact = uuids.every((uuid) => minors.get(uuid) !== undefined)
   const own = isExact
     ? uuids.map((uuid) => `nvidia${minors.get(uuid)}`)
-    : entriesOf(join(root, 'dev')).filter((name) => /^nvidia(\d+|-caps)$/.test(name))
+    : listKernelFolder(join(root, 'dev')).filter((name) => /^nvidia(\d+|-caps)$/.test(name))
   const paths = [...SHARED, ...own].map((name) => join(root, 'dev', name))
   return { paths: paths.filter((path) => existsSync(path)), isExact }
 }

@@ -1,7 +1,7 @@
 /** The files that processes have open. */
 
 import { constants, readFileSync, readlinkSync, realpathSync } from 'node:fs'
-import { entriesOf } from './kernel-files.ts'
+import { listKernelFolder } from './kernel-files.ts'
 
 /** Access mode bits of `open`: 0 is reading only. */
 const ACCESS_MODE = 0o3
@@ -13,8 +13,8 @@ export type OpenFiles = ReadonlyMap<string, 'writes' | 'appends'>
 export function filesOpenForWriting(folder: string): OpenFiles {
   const real = realpathSync(folder)
   const open = new Map<string, 'writes' | 'appends'>()
-  for (const pid of entriesOf('/proc').filter((name) => /^\d+$/.test(name)))
-    for (const fd of entriesOf(`/proc/${pid}/fd`))
+  for (const pid of listKernelFolder('/proc').filter((name) => /^\d+$/.test(name)))
+    for (const fd of listKernelFolder(`/proc/${pid}/fd`))
       try {
         const file = readlinkSync(`/proc/${pid}/fd/${fd}`)
         if (!file.startsWith(`${real}/`)) continue
@@ -30,7 +30,7 @@ export function filesOpenForWriting(folder: string): OpenFiles {
 }
 
 /** Whether an open file is inside the folder. Checking its path instead would race with a program that swaps a folder for a symlink. */
-export const isOpenBelow = (file: number, folder: string): boolean =>
+export const isOpenFileInFolder = (file: number, folder: string): boolean =>
   process.platform !== 'linux' || readlinkSync(`/proc/self/fd/${file}`).startsWith(`${realpathSync(folder)}/`)
 
 /** A path that leads to an open file, whatever happens to its name. Only Linux has one. */

@@ -3,14 +3,14 @@
  * counts. Node.js reads only some of them, and `/proc/meminfo` and `/proc/stat` always describe the whole machine.
  */
 import { join, relative } from 'node:path'
-import { textOf } from './kernel-files.ts'
+import { readKernelFile } from './kernel-files.ts'
 
 interface MemoryGroup {
   readonly folder: string
   readonly limitBytes: number
 }
 
-export class OwnLimits {
+export class OwnCgroupLimits {
   /** Infinite without a limit. */
   readonly memoryBytes: number
   /** May be a fraction. Infinite without a limit. */
@@ -33,7 +33,7 @@ export class OwnLimits {
   availableBytes(): number {
     return Math.min(
       ...this.memoryGroups.map(({ folder, limitBytes }) => {
-        const stat = textOf(join(folder, 'memory.stat'))
+        const stat = readKernelFile(join(folder, 'memory.stat'))
         const cached = (name: string): number => fieldOf(stat, `total_${name}`) ?? fieldOf(stat, name) ?? 0
         const used = numberIn(folder, 'memory.current') ?? numberIn(folder, 'memory.usage_in_bytes') ?? 0
         return Math.max(0, limitBytes - Math.max(0, used - cached('active_file') - cached('inactive_file')))
@@ -44,7 +44,7 @@ export class OwnLimits {
   /** The CPU time used by the cgroup that has the quota. `undefined` without a quota or without CPU accounting in that cgroup. */
   usedCpuMs(): number | undefined {
     if (this.cpuFolder === undefined) return undefined
-    const microseconds = fieldOf(textOf(join(this.cpuFolder, 'cpu.stat')), 'usage_usec')
+    const microseconds = fieldOf(readKernelFile(join(this.cpuFolder, 'cpu.stat')), 'usage_usec')
     if (microseconds !== undefined) return microseconds / 1e3
     const nanoseconds = numberIn(this.cpuFolder, 'cpuacct.usage')
     return nanoseconds === undefined ? undefined : nanoseconds / 1e6
@@ -53,11 +53,11 @@ export class OwnLimits {
 
 /** The folders of this process's group and of its visible ancestors, for one controller. */
 function groupFolders(controller: string, root: string): readonly string[] {
-  const groups = [...textOf(join(root, 'proc/self/cgroup')).matchAll(/^\d+:([^:]*):(.*)$/gm)]
+  const groups = [...readKernelFile(join(root, 'proc/self/cgroup')).matchAll(/^\d+:([^:]*):(.*)$/gm)]
   const legacy = groups.find(([, names = '']) => names.split(',').includes(controller))
   const group = (legacy ?? groups.find(([, names]) => names === ''))?.[2]
   if (group === undefined) return []
-  const mounts = textOf(join(root, 'proc/self/mountinfo')).matchAll(
+  const mounts = readKernelFile(join(root, 'proc/self/mountinfo')).matchAll(
     /^\S+ \S+ \S+ (\S+) (\S+) .* - (cgroup2?) \S+ (\S+)$/gm,
   )
   return [...mounts].flatMap(([, top = '', place = '', type, options = '']) => {
@@ -76,14 +76,14 @@ const unescaped = (path: string): string =>
 function memoryLimitIn(folder: string): number {
   const limits = [
     ...['memory.max', 'memory.high', 'memory.limit_in_bytes'].map((name) => numberIn(folder, name)),
-    fieldOf(textOf(join(folder, 'memory.stat')), 'hierarchical_memory_limit'),
+    fieldOf(readKernelFile(join(folder, 'memory.stat')), 'hierarchical_memory_limit'),
   ]
   return Math.min(...limits.filter((limit) => limit !== undefined))
 }
 
 function quotaIn(folder: string): number {
   const both =
-    textOf(join(folder, 'cpu.max')) ||
+    readKernelFile(join(folder, 'cpu.max')) ||
     `${numberIn(folder, 'cpu.cfs_quota_us')} ${numberIn(folder, 'cpu.cfs_period_us')}`
   const [, quota, period] = /^(\d+) (\d+)/.exec(both) ?? []
   return Number(quota) / Number(period) || Number.POSITIVE_INFINITY
@@ -91,7 +91,7 @@ function quotaIn(folder: string): number {
 
 /** `undefined` for a missing file, and for `max` and `-1`, which mean no limit. */
 function numberIn(folder: string, name: string): number | undefined {
-  const text = textOf(join(folder, name)).trim()
+  const text = readKernelFile(join(folder, name)).trim()
   return /^\d+$/.test(text) ? Number(text) : undefined
 }
 

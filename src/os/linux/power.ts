@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { textOf } from './kernel-files.ts'
+import { readKernelFile } from './kernel-files.ts'
 
 const SUPPLIES = '/sys/class/power_supply'
 
@@ -42,4 +42,4 @@ function unlessMissing<Value>(read: () => Value): Value | undefined {
   }
 }
 
-export const canSuspend = (): boolean => textOf('/sys/power/state').trim() !== ''
+export const canSuspend = (): boolean => readKernelFile('/sys/power/state').trim() !== ''

@@ -28,7 +28,7 @@ export function hasSocket(pid: number, inode: string): boolean {
 }
 
 /** Whether we can see the sockets of process `pid`: it must belong to our account and not be in a container. */
-export function isInSight(pid: number): boolean {
+export function canSeeSocketsOf(pid: number): boolean {
   return orUndefined(() => readlinkSync(`/proc/${pid}/ns/net`)) === readlinkSync('/proc/self/ns/net')
 }
 
@@ -51,7 +51,8 @@ const FIRST_PID_NAMESPACE = 'pid:[4026531836]'
 export const isInFirstPidNamespace = (): boolean => readlinkSync('/proc/self/ns/pid') === FIRST_PID_NAMESPACE
 
 /** Builds a shell command that fails if the process is alive; a zombie counts as dead. @param pid a shell expression. */
-export const failsIfAlive = (pid: string): string => `! grep -qs "^State:.[^Z]" "/proc/${pid}/status"`
+export const buildProcessGoneCheck = (pid: string): string =>
+  `! grep -qs "^State:.[^Z]" "/proc/${pid}/status"`
 
 /** The raw bytes of this process's arguments, including invalid UTF-8. */
 export const ownArgumentBytes = (): Buffer | undefined =>

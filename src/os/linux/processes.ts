@@ -74,7 +74,7 @@ function listFew(since: readonly number[]): ProcessInfo[] | undefined {
     if (last < Math.max(pid, ...since) || last - first > FEW_PIDS_MAX) return undefined
     for (; pid <= last; pid++) {
       const stat = existsSync(`/proc/${pid}`)
-        ? orUndefined(() => readFileSync(`/proc/${pid}/stat`, 'utf8'))
+        ? tryReadProcFile(() => readFileSync(`/proc/${pid}/stat`, 'utf8'))
         : undefined
       if (stat !== undefined && !isThread(stat)) found.push(parseStat(stat))
     }
@@ -105,7 +105,7 @@ const LISTINGS_MAX = 20
 export function readProcess(pid: number | string): ProcessInfo | undefined {
   // Node reads text in half the time that it needs for bytes, and this file is read for every process. A name that is
   // not valid UTF-8 comes out garbled, which is harmless because no caller reads it.
-  const stat = orUndefined(() => readFileSync(`/proc/${pid}/stat`, 'utf8'))
+  const stat = tryReadProcFile(() => readFileSync(`/proc/${pid}/stat`, 'utf8'))
   return stat === undefined ? undefined : parseStat(stat)
 }
 
@@ -119,7 +119,7 @@ export function isAlive({ pid, startTicks }: ProcessIdentity): boolean {
 export function readStatus(
   pid: number,
 ): { readonly name: string; readonly handlesInterrupt: boolean } | undefined {
-  const status = orUndefined(() => readFileSync(`/proc/${pid}/status`, 'utf8'))
+  const status = tryReadProcFile(() => readFileSync(`/proc/${pid}/status`, 'utf8'))
   if (status === undefined) return undefined
   const field = (name: string): string => new RegExp(`^${name}:\t(.*)$`, 'm').exec(status)?.[1] ?? ''
   // The mask is hexadecimal, and its lowest bit stands for signal 1. INT is signal 2.
@@ -128,16 +128,16 @@ export function readStatus(
 }
 
 /** Where systemd mounts the control groups. */
-export const GROUPS_FOLDER = '/sys/fs/cgroup'
+export const CGROUPS_FOLDER = '/sys/fs/cgroup'
 
 /** The control group (version 2) of a process, such as `/system.slice/populi.service`; `undefined` when it has ended. */
 export function controlGroupOf(pid: number): string | undefined {
-  return /^0::(.*)$/m.exec(orUndefined(() => readFileSync(`/proc/${pid}/cgroup`, 'utf8')) ?? '')?.[1]
+  return /^0::(.*)$/m.exec(tryReadProcFile(() => readFileSync(`/proc/${pid}/cgroup`, 'utf8')) ?? '')?.[1]
 }
 
 /** The command line, for display. Empty when the process has ended. */
 export function commandLineOf(pid: number): string {
-  const words = orUndefined(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8')) ?? ''
+  const words = tryReadProcFile(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8')) ?? ''
   return words.replaceAll('\0', ' ').trim().slice(0, LIMITS.leftCommandCharsMax).toWellFormed()
 }
 
@@ -146,7 +146,7 @@ export function commandLineOf(pid: number): string {
  * with or inherited. `undefined`: the process has ended, or this account may not read its environment.
  */
 export function environmentOf(pid: number, prefix: string): readonly string[] | undefined {
-  const environment = orUndefined(() => readFileSync(`/proc/${pid}/environ`))
+  const environment = tryReadProcFile(() => readFileSync(`/proc/${pid}/environ`))
   if (environment === undefined) return undefined
   // Most processes have none of these variables, so searching the bytes first avoids splitting the text.
   if (!environment.includes(prefix)) return []
@@ -161,7 +161,7 @@ export function environmentOf(pid: number, prefix: string): readonly string[] | 
  * where the kernel does not tell (it was built without `CONFIG_PROC_CHILDREN`).
  */
 export function hasChildren(): boolean {
-  const children = orUndefined(() => readFileSync(`/proc/self/task/${process.pid}/children`))
+  const children = tryReadProcFile(() => readFileSync(`/proc/self/task/${process.pid}/children`))
   return children === undefined || children.length > 0
 }
 
@@ -210,7 +210,7 @@ export function sendSignal(
  * value counts only within its session (sched(7)).
  * @returns false if the caller must retry: an account may do this ten times a second.
  */
-export function lowerSession(pid: number, nice: number): boolean {
+export function setSessionNice(pid: number, nice: number): boolean {
   try {
     writeFileSync(`/proc/${pid}/autogroup`, String(nice), { flag: 'r+' })
     return true
@@ -220,7 +220,7 @@ export function lowerSession(pid: number, nice: number): boolean {
 }
 
 /** Whether the process runs with the rights of another account, such as root, so that this account may not signal it. */
-export function isProtected(pid: number): boolean {
+export function isSignalForbidden(pid: number): boolean {
   try {
     return !process.kill(pid, 0)
   } catch (thrown) {
@@ -243,7 +243,7 @@ function isPid(name: string): boolean {
  * Returns `undefined` when the process has ended or belongs to another user. Any other failure (for example, no file
  * descriptor left) is thrown: treating it as an absent process would give a false proof of termination.
  */
-export function orUndefined<Text>(read: () => Text): Text | undefined {
+export function tryReadProcFile<Text>(read: () => Text): Text | undefined {
   try {
     return read()
   } catch (error) {

@@ -80,11 +80,13 @@ export async function clientPortsOf(port: number): Promise<readonly number[]> {
 type Connection = Pick<Socket, 'localAddress' | 'localPort' | 'remoteAddress' | 'remotePort'>
 
 /** The uid that owns the other end of a loopback connection; `undefined` if unknown. */
-export const accountOf = async (socket: Connection): Promise<number | undefined> =>
-  (await otherEndOf(socket))?.uid
+export const findClientUid = async (socket: Connection): Promise<number | undefined> =>
+  (await findClientSocket(socket))?.uid
 
 /** The client's socket of a loopback connection; `undefined` once the client has closed it. */
-export async function otherEndOf(socket: Connection): Promise<Pick<TcpSocket, 'uid' | 'inode'> | undefined> {
+export async function findClientSocket(
+  socket: Connection,
+): Promise<Pick<TcpSocket, 'uid' | 'inode'> | undefined> {
   const isAt = (end: SocketEnd, address = '', port = 0): boolean =>
     end.port === port && end.address === hexOf(address)
   // The kernel lists a closed socket as owned by root, with inode 0.
@@ -103,7 +105,7 @@ function hexOf(address: string): string | undefined {
 }
 
 /** Finds a process that holds the socket. Processes of other accounts cannot be inspected. */
-export const pidWith = (inode: string | undefined): Promise<number | undefined> =>
+export const findSocketPid = (inode: string | undefined): Promise<number | undefined> =>
   findHolder(inode, async () => true)
 
 /** Whether a process in our pid namespace holds the socket. No process can leave its pid namespace. */
@@ -129,8 +131,8 @@ async function findHolder(
 }
 
 /** The program that has the socket, such as `python3 (pid 4242)`. */
-export async function holderOf(inode: string | undefined): Promise<string> {
-  const pid = await pidWith(inode)
+export async function describeSocketHolder(inode: string | undefined): Promise<string> {
+  const pid = await findSocketPid(inode)
   if (pid === undefined) return 'another program'
   if (pid === process.pid) return 'populi'
   const name = (await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => 'a program')).trim()

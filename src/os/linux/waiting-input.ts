@@ -4,7 +4,7 @@
  */
 import { closeSync, fstatSync, readFileSync, readSync } from 'node:fs'
 
-export interface WaitingInput {
+export interface PeekableInput {
   /** Returns up to `max` bytes without consuming them; empty at the end of input; `undefined` if none are available yet. */
   peek(max: number): Uint8Array | undefined
   /** Whether the input ends after the `bytes` that `peek` returned. */
@@ -14,7 +14,7 @@ export interface WaitingInput {
 }
 
 /** `undefined` if this kind of input does not support peeking, and on macOS, which has neither tee(2) nor `/proc`. */
-export async function openWaitingInput(descriptor: number): Promise<WaitingInput | undefined> {
+export async function openPeekableInput(descriptor: number): Promise<PeekableInput | undefined> {
   if (process.platform !== 'linux') return undefined
   const stat = fstatSync(descriptor)
   if (stat.isFile()) return waitingFile(descriptor)
@@ -31,7 +31,7 @@ function take(descriptor: number, bytes: number): void {
   }
 }
 
-function waitingFile(descriptor: number): WaitingInput {
+function waitingFile(descriptor: number): PeekableInput {
   /** Node.js has no API for the file offset, so it is read from `/proc`. */
   const position = (): number =>
     Number(/^pos:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${descriptor}`, 'latin1'))?.[1] ?? 0)
@@ -57,7 +57,7 @@ const O_CLOEXEC = 0o2000000
 type Call = (...args: readonly unknown[]) => number
 
 /** Peeks at a pipe with tee(2), and at a socket with recv(2) and `MSG_PEEK`. */
-async function waitingPipe(descriptor: number, isSocket: boolean): Promise<WaitingInput | undefined> {
+async function waitingPipe(descriptor: number, isSocket: boolean): Promise<PeekableInput | undefined> {
   const { default: koffi } = await import('koffi').catch(() => ({ default: undefined }))
   if (koffi === undefined) return undefined
   const library = koffi.load(null)

@@ -1,14 +1,14 @@
 import { freemem } from 'node:os'
-import { isMacos, latestOutput } from './programs.ts'
+import { cacheProgramOutput, isMacos } from './programs.ts'
 
-const vmStat = latestOutput('vm_stat', [])
+const vmStat = cacheProgramOutput('vm_stat', [])
 
 /** The memory that a new program can get. On macOS, `freemem` counts only unused pages, of which the file cache leaves almost none. */
 export const machineAvailableBytes = (): number =>
-  (isMacos() ? availableIn(vmStat()) : undefined) ?? freemem()
+  (isMacos() ? parseVmStatAvailableBytes(vmStat()) : undefined) ?? freemem()
 
 /** @param text the output of `vm_stat`. */
-export function availableIn(text: string): number | undefined {
+export function parseVmStatAvailableBytes(text: string): number | undefined {
   const [, pageBytes] = /page size of (\d+) bytes/.exec(text) ?? []
   if (pageBytes === undefined) return undefined
   const counts = [...text.matchAll(/^Pages (?:free|inactive|speculative): +(\d+)/gm)]

@@ -1,6 +1,6 @@
-import { latestOutput } from './programs.ts'
+import { cacheProgramOutput } from './programs.ts'
 
-const pmset = latestOutput('pmset', ['-g', 'batt'])
+const pmset = cacheProgramOutput('pmset', ['-g', 'batt'])
 
 /** @param text the output of `pmset -g batt`. It may also list a UPS, which must not count as a laptop battery. */
 export const macPower = (

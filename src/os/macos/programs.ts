@@ -13,7 +13,7 @@ export function refuseOnMacos(command: string): void {
  * Returns a function that gives the latest output of a program, or an empty text if it failed. Only the first call waits for the
  * program. Later calls renew an old output in the background, because the node's event loop must not stand still.
  */
-export function latestOutput(program: string, args: readonly string[]): () => string {
+export function cacheProgramOutput(program: string, args: readonly string[]): () => string {
   let latest: string | undefined
   let askedAt = 0
   return () => {

@@ -6,7 +6,7 @@ import { LIMITS } from '../../base/index.ts'
 import { isMacos } from './programs.ts'
 
 /** Call this before listening. @throws an error with the code EADDRINUSE, as `listen` does on Linux. */
-export async function refuseToShadow(host: string, port: number): Promise<void> {
+export async function refusePortShadowing(host: string, port: number): Promise<void> {
   if (!isMacos() || port === 0 || !/^(127\.|::1$|localhost$)/.test(host)) return
   const socket = process
     .getBuiltinModule('node:net')

@@ -4,5 +4,5 @@ export { CLibrary, type Pipe, type ProcessExit, SystemCallError } from './c-libr
 export { FolderWatch } from './folder-watch.ts'
 export { NotifySocket } from './notify-socket.ts'
 export { OwnProcess } from './own-process.ts'
-export { makeRaw } from './raw-terminal.ts'
-export { bindRename, type RenameWith } from './rename.ts'
+export { enableRawMode } from './raw-terminal.ts'
+export { bindRename, type NativeRename } from './rename.ts'

@@ -6,7 +6,7 @@ const TCSADRAIN = 1
 const TERMIOS_BYTES = 128
 
 /** Sets full raw mode and returns a function that undoes it. Node's raw mode still turns LF into CRLF, which garbles programs like tmux. */
-export function makeRaw(descriptor: number): () => void {
+export function enableRawMode(descriptor: number): () => void {
   const library = koffi.load(null)
   const get = library.func('tcgetattr', 'int', ['int', 'void *'])
   const set = library.func('tcsetattr', 'int', ['int', 'int', 'void *'])

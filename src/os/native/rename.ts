@@ -6,10 +6,10 @@ import koffi from 'koffi'
 const AT_FDCWD = -100
 const [RENAME_NOREPLACE, RENAME_EXCHANGE] = [1, 2]
 const [RENAME_SWAP, RENAME_EXCL] = [2, 4]
-export type RenameWith = (from: string, to: string, how: 'new' | 'exchange') => string | undefined
+export type NativeRename = (from: string, to: string, how: 'new' | 'exchange') => string | undefined
 
 /** The returned function gives the errno name on failure, and `undefined` on success. */
-export function bindRename(): RenameWith {
+export function bindRename(): NativeRename {
   try {
     const library = koffi.load(null)
     const call =

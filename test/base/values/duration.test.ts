@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { durationKind, durationText } from '../../../src/base/values/index.ts'
+import { durationKind, formatDuration } from '../../../src/base/values/index.ts'
 import { readAs } from './support.ts'
 
 const MINUTE = 60_000
@@ -55,9 +55,9 @@ test('where the unit is known, a number alone is milliseconds', () => {
 test('what is shown as a span is read as the same span', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 30 * DAY }), (ms) => {
-      const shown = durationText(ms)
+      const shown = formatDuration(ms)
       const read = kind.read(shown)
-      expect(durationText(Number(read))).toBe(shown)
+      expect(formatDuration(Number(read))).toBe(shown)
       // A duration is shown in its two largest units.
       expect(ms - Number(read)).toBeGreaterThanOrEqual(0)
       expect(ms - Number(read)).toBeLessThan(HOUR)

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { momentText, timeKind } from '../../../src/base/values/index.ts'
+import { formatLocalTime, timeKind } from '../../../src/base/values/index.ts'
 import { readAs } from './support.ts'
 
 const HOUR = 3_600_000
@@ -66,7 +66,7 @@ test('every moment that is shown, and every ISO time, is read as itself; its dat
     fc.property(fc.integer({ min: 0, max: Date.UTC(2100, 0) }), (unixMs) => {
       const iso = new Date(unixMs).toISOString()
       expect(readAs(any, iso)).toBe(unixMs)
-      expect(readAs(any, momentText(unixMs))).toBe(Math.floor(unixMs / 60_000) * 60_000)
+      expect(readAs(any, formatLocalTime(unixMs))).toBe(Math.floor(unixMs / 60_000) * 60_000)
       expect(readAs(any, iso.slice(0, 10))).toBe(
         Date.parse(iso.slice(0, 10)) - zoneMinutesAt(Date.parse(iso.slice(0, 10))) * 60_000,
       )

@@ -4,12 +4,12 @@ import { CodedError } from '../../../src/base/index.ts'
 import {
   choiceKind,
   durationKind,
+  findMatchingName,
+  integerKind,
   labelsKind,
-  nameAmong,
+  parseValueOrThrow,
   sizeKind,
   timeKind,
-  valueFrom,
-  wholeKind,
 } from '../../../src/base/values/index.ts'
 import { readAs } from './support.ts'
 
@@ -28,7 +28,7 @@ test('a list that is one already stays as it is', () => {
 })
 
 test('of several labels the one that is too long is named, with its length', () => {
-  expect(() => valueFrom(labelsKind, 'node.labels', `big, ${'a'.repeat(65)}`)).toThrow(
+  expect(() => parseValueOrThrow(labelsKind, 'node.labels', `big, ${'a'.repeat(65)}`)).toThrow(
     expect.objectContaining({ message: expect.stringContaining('("aaaaaaaaaaaa…" has 65 characters)') }),
   )
 })
@@ -42,11 +42,11 @@ test('a word is taken in any case, and a slip is told what was meant', () => {
 })
 
 test('a node is found in any case, its exact name first, and never two by one name', () => {
-  expect(nameAmong('Attic', ['attic', 'desk'])).toBe('attic')
-  expect(nameAmong(' attic. ', ['attic', 'desk'])).toBe('attic')
-  expect(nameAmong('Attic', ['attic', 'Attic'])).toBe('Attic')
-  expect(nameAmong('nas', ['attic'])).toBeUndefined()
-  expect(() => nameAmong('ATTIC', ['attic', 'Attic'])).toThrow(
+  expect(findMatchingName('Attic', ['attic', 'desk'])).toBe('attic')
+  expect(findMatchingName(' attic. ', ['attic', 'desk'])).toBe('attic')
+  expect(findMatchingName('Attic', ['attic', 'Attic'])).toBe('Attic')
+  expect(findMatchingName('nas', ['attic'])).toBeUndefined()
+  expect(() => findMatchingName('ATTIC', ['attic', 'Attic'])).toThrow(
     expect.objectContaining({
       code: 'input.invalid',
       message:
@@ -56,7 +56,7 @@ test('a node is found in any case, its exact name first, and never two by one na
 })
 
 test('whole numbers', () => {
-  const port = wholeKind(0, 65_535)
+  const port = integerKind(0, 65_535)
   expect(readAs(port, ' 9846 ')).toBe(9846)
   for (const text of ['65536', '-1', '0x10', '1.5', '1e3', '', '9846 9847'])
     expect(readAs(port, text)).toMatch(/^refused/)
@@ -69,7 +69,7 @@ const KINDS = [
   labelsKind,
   sizeKind({ unitBytes: 1 }),
   timeKind({ now: 0 }),
-  wholeKind(0, 10),
+  integerKind(0, 10),
 ]
 
 test('no text makes a kind throw anything but an error that names the field', () => {
@@ -88,7 +88,7 @@ test('no text makes a kind throw anything but an error that names the field', ()
   fc.assert(
     fc.property(fc.constantFrom(...KINDS), texts, (kind, text) => {
       try {
-        valueFrom<unknown>(kind, 'field', text)
+        parseValueOrThrow<unknown>(kind, 'field', text)
       } catch (error) {
         expect(error).toBeInstanceOf(CodedError)
         expect(error).toMatchObject({ code: 'input.invalid', details: { field: 'field' } })

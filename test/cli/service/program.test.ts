@@ -2,7 +2,7 @@ import { chmod, mkdir, mkdtemp, realpath, rm, symlink, writeFile } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { runningProgram } from '../../../src/cli/service/program.ts'
+import { findRelaunchCommand } from '../../../src/cli/service/program.ts'
 
 async function installed(): Promise<{ folder: string; version: string; bin: string }> {
   const folder = await realpath(await mkdtemp(join(tmpdir(), 'populi-program-')))
@@ -21,14 +21,14 @@ test('a link on the PATH that leads to the running program', async () => {
   const { version, bin } = await installed()
   await symlink('../lib/populi-1/bin/populi', join(bin, 'populi'))
   const env = { PATH: `relative:/absent:${bin}`, MALLOC_TRIM_THRESHOLD_: '1' }
-  expect(runningProgram({ ...FLAGS, env }, version)).toEqual({ argv: [join(bin, 'populi')], env: {} })
+  expect(findRelaunchCommand({ ...FLAGS, env }, version)).toEqual({ argv: [join(bin, 'populi')], env: {} })
 })
 
 test('the folder of the version itself is no link, and one of the home folder needs not be on the PATH', async () => {
   const { folder, version, bin } = await installed()
   await symlink('../lib/populi-1/bin/populi', join(bin, 'populi'))
   const env = { PATH: join(version, 'bin'), HOME: folder }
-  expect(runningProgram({ ...FLAGS, env }, version).argv).toEqual([join(bin, 'populi')])
+  expect(findRelaunchCommand({ ...FLAGS, env }, version).argv).toEqual([join(bin, 'populi')])
 })
 
 test('without a link, or with one to another version: Node.js with its flags and settings', async () => {
@@ -38,9 +38,9 @@ test('without a link, or with one to another version: Node.js with its flags and
     argv: ['/n/node', '--expose-gc', join(version, 'src/cli/main.ts')],
     env: { MALLOC_TRIM_THRESHOLD_: '1' },
   }
-  expect(runningProgram({ ...FLAGS, env }, version)).toEqual(direct)
+  expect(findRelaunchCommand({ ...FLAGS, env }, version)).toEqual(direct)
   await mkdir(join(folder, 'lib/populi-12'))
   await writeFile(join(folder, 'lib/populi-12/populi'), '')
   await symlink('../lib/populi-12/populi', join(bin, 'populi'))
-  expect(runningProgram({ ...FLAGS, env }, version)).toEqual(direct)
+  expect(findRelaunchCommand({ ...FLAGS, env }, version)).toEqual(direct)
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
-import { supervised } from '../../../src/cli/service/supervised.ts'
+import { startSupervisedNode } from '../../../src/cli/service/supervised.ts'
 import { FakeNode } from '../support.ts'
 
 function manager() {
@@ -16,7 +16,7 @@ function manager() {
 test('a node under a service manager reports that it is ready, and that it stops', async () => {
   const { told, opened, open } = manager()
   const env = { NOTIFY_SOCKET: '@run/notify', WATCHDOG_PID: '1', WATCHDOG_USEC: '1', PATH: '/bin' }
-  const node = await supervised(async () => new FakeNode(), env, open)
+  const node = await startSupervisedNode(async () => new FakeNode(), env, open)
   expect(opened).toEqual(['@run/notify'])
   expect(told).toEqual([{ READY: 1 }])
   await node.stop()
@@ -30,10 +30,10 @@ test('a node that cannot start, or fails later, reports the reason', async () =>
   const error = new CodedError('store.absent', { path: '/d' })
   const failed = { STOPPING: 1, STATUS: `there is no node in /d; ${error.hint}` }
   const start = () => Promise.reject(error)
-  await expect(supervised(start, { NOTIFY_SOCKET: '/run/notify' }, open)).rejects.toBe(error)
+  await expect(startSupervisedNode(start, { NOTIFY_SOCKET: '/run/notify' }, open)).rejects.toBe(error)
   expect(told).toEqual([failed])
   const fake = new FakeNode()
-  const node = await supervised(async () => fake, { NOTIFY_SOCKET: '/run/notify' }, open)
+  const node = await startSupervisedNode(async () => fake, { NOTIFY_SOCKET: '/run/notify' }, open)
   fake.end.reject(error)
   await expect(node.stopped).rejects.toBe(error)
   expect(told.at(-1)).toEqual(failed)
@@ -41,7 +41,7 @@ test('a node that cannot start, or fails later, reports the reason', async () =>
 
 test('without a service manager nothing is opened', async () => {
   const { opened, open } = manager()
-  await supervised(async () => new FakeNode(), {}, open)
-  await supervised(async () => new FakeNode(), { NOTIFY_SOCKET: 'vsock:2:1234' }, open)
+  await startSupervisedNode(async () => new FakeNode(), {}, open)
+  await startSupervisedNode(async () => new FakeNode(), { NOTIFY_SOCKET: 'vsock:2:1234' }, open)
   expect(opened).toEqual([])
 })

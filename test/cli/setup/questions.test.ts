@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
 import { proposedInterfaces } from '../../../src/cli/setup/proposed-interfaces.ts'
-import { askAll, type Person } from '../../../src/cli/setup/questions.ts'
+import { askSetupQuestions, type UserPrompter } from '../../../src/cli/setup/questions.ts'
 import type { OwnInterface } from '../../../src/net/interfaces/index.ts'
 
 /** A person who gives these answers, one after the other. */
-function person(...answers: readonly string[]): Person & { readonly heard: string[] } {
+function person(...answers: readonly string[]): UserPrompter & { readonly heard: string[] } {
   const heard: string[] = []
   const left = [...answers]
   const ask = async (question: string): Promise<string> => {
@@ -33,7 +33,11 @@ const known = {
 
 test('Enter three times: a new mesh that the other machines reach and that runs nothing for them', async () => {
   const one = person('', '', '')
-  expect(await askAll(one, known)).toEqual({ invite: undefined, on: ['enp3s0', 'tailscale0'], lend: false })
+  expect(await askSetupQuestions(one, known)).toEqual({
+    invite: undefined,
+    on: ['enp3s0', 'tailscale0'],
+    lend: false,
+  })
   expect(one.heard).toEqual([
     'Three words from another machine of yours, or Enter to begin a new mesh: ',
     'May your other machines reach this one on enp3s0 (192.168.1.5) and tailscale0 (100.71.2.9)? [Y/n] ',
@@ -43,7 +47,7 @@ test('Enter three times: a new mesh that the other machines reach and that runs 
 
 test('an answer that is not understood is asked again, with an example', async () => {
   const one = person('tiger maple canal', 'tiger maple canoe', 'perhaps', 'NO', 'Y')
-  expect(await askAll(one, known)).toEqual({ invite: 'populi1.AAAA', on: [], lend: true })
+  expect(await askSetupQuestions(one, known)).toEqual({ invite: 'populi1.AAAA', on: [], lend: true })
   expect(one.heard).toContain(
     'This did not work: the machine that answered does not show these three words.\n',
   )
@@ -51,7 +55,9 @@ test('an answer that is not understood is asked again, with an example', async (
 })
 
 test('an invite is accepted instead of the words', async () => {
-  expect(await askAll(person('populi1.BBBB', '', ''), known)).toMatchObject({ invite: 'populi1.BBBB' })
+  expect(await askSetupQuestions(person('populi1.BBBB', '', ''), known)).toMatchObject({
+    invite: 'populi1.BBBB',
+  })
 })
 
 test.each([
@@ -66,24 +72,26 @@ test.each([
   ['with nothing else and a yes', [OPEN], 'y', 'eth0 (203.0.113.7)? [y/N] ', ['eth0']],
 ] as const)('a public address: %s', async (_, interfaces, answer, question, on) => {
   const one = person('', answer, '')
-  expect(await askAll(one, { ...known, interfaces })).toMatchObject({ on })
+  expect(await askSetupQuestions(one, { ...known, interfaces })).toMatchObject({ on })
   expect(one.heard[1]).toBe('Everybody on the internet can reach eth0 (203.0.113.7).\n')
   expect(one.heard[2]).toBe(`May your other machines reach this one on ${question}`)
 })
 
 test('what options have said is not asked, and neither is an address where there is none', async () => {
   const set = { ...known, isListenSet: true, isLendSet: true }
-  expect(await askAll(person(''), set)).toEqual({ invite: undefined, on: [], lend: undefined })
-  expect(await askAll(person('', ''), { ...known, interfaces: [] })).toMatchObject({ on: [] })
+  expect(await askSetupQuestions(person(''), set)).toEqual({ invite: undefined, on: [], lend: undefined })
+  expect(await askSetupQuestions(person('', ''), { ...known, interfaces: [] })).toMatchObject({ on: [] })
 })
 
 test('a laptop offers its overlay; without one, it needs a clear yes', async () => {
   const laptop = { ...known, hasBattery: true }
   const one = person('', '', '')
-  expect(await askAll(one, laptop)).toMatchObject({ on: ['tailscale0'] })
+  expect(await askSetupQuestions(one, laptop)).toMatchObject({ on: ['tailscale0'] })
   expect(one.heard[1]).toBe('May your other machines reach this one on tailscale0 (100.71.2.9)? [Y/n] ')
-  expect(await askAll(person('', '', ''), { ...laptop, interfaces: [LAN] })).toMatchObject({ on: [] })
-  expect(await askAll(person('', 'y', ''), { ...laptop, interfaces: [LAN] })).toMatchObject({
+  expect(await askSetupQuestions(person('', '', ''), { ...laptop, interfaces: [LAN] })).toMatchObject({
+    on: [],
+  })
+  expect(await askSetupQuestions(person('', 'y', ''), { ...laptop, interfaces: [LAN] })).toMatchObject({
     on: ['enp3s0'],
   })
 })

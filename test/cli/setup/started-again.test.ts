@@ -17,7 +17,7 @@ import {
   readMembership,
   SigningKey,
 } from '../../../src/node/identity/index.ts'
-import { archiveDataDir, initNode, keepSettings } from '../../../src/node/index.ts'
+import { archiveDataDir, initNode, saveSettingsFromFlags } from '../../../src/node/index.ts'
 import { FakeControl } from '../../node/control/fake-control.ts'
 import { FakeService, RUNNING } from '../service/fake-service.ts'
 import { cli, type Ended, FakeNode, type Setup } from '../support.ts'
@@ -50,7 +50,7 @@ function populi(words: readonly string[], setup: Setup = {}): Promise<Ended> {
     service,
     readMembership,
     checkOwnInvite,
-    keepSettings: async (path, settings) => keepSettings(path, settings, FEATURES),
+    keepSettings: async (path, settings) => saveSettingsFromFlags(path, settings, FEATURES),
     archiveDataDir: async (path) => archiveDataDir(path),
     ...setup.deps,
   }

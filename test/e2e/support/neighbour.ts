@@ -5,7 +5,7 @@
  */
 import { CodedError, SystemClock, silentLogger, unixMs } from '../../../src/base/index.ts'
 import { createFacade } from '../../../src/http/index.ts'
-import { answerSearches } from '../../../src/mdns/index.ts'
+import { answerMdnsQueries } from '../../../src/mdns/index.ts'
 import { ShownInvite } from '../../../src/node/joining/shown-invite.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 
@@ -21,7 +21,7 @@ const words = new ShownInvite({
   scheduler: new SystemScheduler(),
   urls: () => facade.urls(),
   inviteState: () => ({ expiresUnixMs: unixMs(clock.wall() + 900_000), usedBy: undefined }),
-  answerSearches,
+  answerSearches: answerMdnsQueries,
   logger,
 })
 const facade = createFacade({

@@ -1,8 +1,8 @@
 /** The texts are real output of podman 4.3 and Docker 20.10. */
 import { expect, test } from 'vitest'
-import { fullNameOf } from '../../../src/exec/containers/arguments.ts'
+import { qualifyImageName } from '../../../src/exec/containers/arguments.ts'
 import {
-  ignoredLimit,
+  findIgnoredLimitWarning,
   PullProgress,
   pullFailure,
   startFailure,
@@ -42,7 +42,7 @@ test.each([
   ['ghcr.io/team/app:1.2', 'ghcr.io/team/app:1.2'],
   ['nas:5000/app', 'nas:5000/app'],
   ['localhost/app', 'localhost/app'],
-])('%s is pulled as %s', (typed, full) => expect(fullNameOf(typed)).toBe(full))
+])('%s is pulled as %s', (typed, full) => expect(qualifyImageName(typed)).toBe(full))
 
 test('a missing image and an unreachable registry have different next steps', () => {
   const about = { engine: 'docker', image: 'nas:5000/nope' } as const
@@ -64,5 +64,5 @@ test('a failed start names its cause, without the long id and the log of the cli
 
 test('a limit that podman only warns about is found', () => {
   const warning = 'Resource limits are not supported and ignored on cgroups V1 rootless systems'
-  expect([ignoredLimit(`${warning}\n`), ignoredLimit('')]).toEqual([warning, undefined])
+  expect([findIgnoredLimitWarning(`${warning}\n`), findIgnoredLimitWarning('')]).toEqual([warning, undefined])
 })

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { LIMITS, type NodeId, Random, taskId, unixMs } from '../../../src/base/index.ts'
-import { fits, newestFirst } from '../../../src/features/anywhere/listing.ts'
+import { matchesTaskQuery, newestFirst } from '../../../src/features/anywhere/listing.ts'
 import { History } from '../../../src/features/anywhere/node/history.ts'
 import type { TaskQuery, TaskView } from '../../../src/node/control/index.ts'
 
@@ -141,7 +141,7 @@ test.each([1, 2, 3])('random queries list exactly the tasks that fit, seed %i', 
       idPrefix: maybe(0.15, pick(tasks).taskId.slice(0, random.integer(1, 4))),
       limit: random.integer(10, 60),
     }
-    const expected = idsOf(tasks.filter((one) => fits(one, query)).sort(newestFirst))
+    const expected = idsOf(tasks.filter((one) => matchesTaskQuery(one, query)).sort(newestFirst))
     expect(listed(history, query), JSON.stringify(query)).toEqual(expected)
     withResults += Number(expected.length > 0)
   }

@@ -1,6 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { LIMITS, taskId } from '../../../src/base/index.ts'
-import { merged, newestFirst, pageOf, shortened } from '../../../src/features/anywhere/listing.ts'
+import {
+  abridgeTaskView,
+  mergeTaskPages,
+  newestFirst,
+  pageOf,
+} from '../../../src/features/anywhere/listing.ts'
 import { findTask } from '../../../src/features/anywhere/node/task-names.ts'
 import type { TaskQuery, TaskView } from '../../../src/node/control/index.ts'
 import { DONE, QUEUED } from '../../node/control/fake-control.ts'
@@ -16,7 +21,7 @@ test('the pages of three machines list each task once and in order, also when on
   const listed: TaskView[] = []
   let before: TaskQuery['before']
   do {
-    const page = merged(
+    const page = mergeTaskPages(
       machines.map((tasks, at) => pageOf(tasks, { before, limit: at === 1 ? 2 : 7 })),
       7,
     )
@@ -33,7 +38,7 @@ test('of two views of a task, that of its submitter is listed', () => {
     task(1, 1),
     task(1, 1, { source: 'worker' }),
   ]
-  expect(merged([{ tasks: views, next: undefined }], 5).tasks).toEqual([views[1]])
+  expect(mergeTaskPages([{ tasks: views, next: undefined }], 5).tasks).toEqual([views[1]])
 })
 
 test.each<[Partial<TaskQuery>, number[]]>([
@@ -57,7 +62,7 @@ test.each<[Partial<TaskQuery>, number[]]>([
 })
 
 test('a long command is cut between characters', () => {
-  const { argv } = shortened(task(1, 1, { argv: ['x', '😀'.repeat(5000), 'y'] }))
+  const { argv } = abridgeTaskView(task(1, 1, { argv: ['x', '😀'.repeat(5000), 'y'] }))
   expect(argv).toHaveLength(2)
   expect(argv.join(' ').length).toBeLessThanOrEqual(LIMITS.listedCommandCharsMax + 1)
   expect(argv[1]?.isWellFormed()).toBe(true)

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { encode, LIMITS, silentLogger, taskId } from '../../../src/base/index.ts'
 import { Artifacts } from '../../../src/features/artifacts/node/artifacts.ts'
-import { KeptArtifacts } from '../../../src/features/artifacts/node/kept-artifacts.ts'
+import { ArtifactStore } from '../../../src/features/artifacts/node/kept-artifacts.ts'
 import { readArtifact } from '../../../src/features/artifacts/read-artifact.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
 import { raw } from '../../node/support/rpc-pair.ts'
@@ -95,11 +95,11 @@ test('3 nodes, the submitter is away for a month: the worker deletes the artifac
 test('no name leaves the folder of its task, half an artifact never shows, and a forgotten task loses its files', async () => {
   const folder = newFolder()
   const [one, two] = [taskId('1'), taskId('2')]
-  const kept = new KeptArtifacts(folder, () => new Set([two]))
+  const kept = new ArtifactStore(folder, () => new Set([two]))
   const names = ['%2f', '..', '../up', '.refusal', '/a\0b']
   await kept.put(one, [...names.map((name) => piece(name)), piece('half', 3)])
   await expect(kept.put(one, [piece('half', 3, 2)])).rejects.toMatchObject({ code: 'wire.malformed' })
-  const { artifacts, trouble } = await new KeptArtifacts(folder, () => new Set()).list(one)
+  const { artifacts, trouble } = await new ArtifactStore(folder, () => new Set()).list(one)
   expect([artifacts.map(({ name }) => name).sort(), trouble]).toEqual([names, undefined])
   await kept.put(two, [piece('next')])
   expect(readdirSync(folder)).toEqual(['2'])

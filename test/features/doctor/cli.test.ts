@@ -5,7 +5,7 @@ import { join } from 'node:path'
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { CodedError, present } from '../../../src/base/index.ts'
-import { findingsOf } from '../../../src/features/doctor/cli/findings.ts'
+import { collectFindings } from '../../../src/features/doctor/cli/findings.ts'
 import * as atRest from '../../../src/features/doctor/node/at-rest.ts'
 import type {
   AddressTrialView,
@@ -348,7 +348,7 @@ test.each<[string, Case, string, RegExp]>([
     const written = await reportOf(control)
     expect(written).not.toMatch(/desk|attic|\bada\b|192\.168|100\.64|office|\/data/i)
     const { facts, findings: told } = JSON.parse(written)
-    expect(findingsOf(facts).map((one) => ({ code: one.code, node: one.node }))).toEqual(told)
+    expect(collectFindings(facts).map((one) => ({ code: one.code, node: one.node }))).toEqual(told)
     expect(told).toMatchObject([{ code }])
   },
 )
@@ -465,7 +465,7 @@ describe('no node answers here', () => {
 
   test('because of its service, a taken port, missing rights, or only because nobody has started it', async () => {
     const control = broken('node.not_running')
-    const blocker = vi.spyOn(atRest, 'blockerAtRest').mockResolvedValue(undefined)
+    const blocker = vi.spyOn(atRest, 'findStartupBlocker').mockResolvedValue(undefined)
     onTestFinished(() => blocker.mockRestore())
     expect(await codeOf({ control, deps: { service: service() } })).toEqual(['node.not_running'])
     const failed = new FakeService({ dataDir: '/data', failure: 'the disk is broken' })

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { Schedule } from '../../../src/authority/index.ts'
 import { withEndedRuns } from '../../../src/features/fleet/node/due-count.ts'
-import { keptWork } from '../../../src/features/fleet/node/kept-work.ts'
-import type { Watch } from '../../../src/features/fleet/node/verdict.ts'
+import { summarizeTasksAfterAbsence } from '../../../src/features/fleet/node/kept-work.ts'
+import type { ObservedAbsence } from '../../../src/features/fleet/node/verdict.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
 
 const WATCH = {
@@ -10,7 +10,7 @@ const WATCH = {
   dueTimes: { all: 0, ran: 0 },
   counted: [{ name: 'job', run: 5, times: 1 }],
   troubles: [],
-} as unknown as Watch
+} as unknown as ObservedAbsence
 
 test.each([
   ['the next run', { number: 6 }, 1, 1],
@@ -41,7 +41,7 @@ test.each([
   ['is lost', { state: 'failed', reason: 'worker_lost', error: 'secret' }, 1, true],
 ])('a kept task that %s', (_, fields, troubles, isSettled) => {
   const task = { taskId: '1', createdUnixMs: 5, starts: 1, history: [], ...fields } as unknown as TaskRecord
-  const work = keptWork([task], 0, 10)
+  const work = summarizeTasksAfterAbsence([task], 0, 10)
   expect([work.troubles.length, work.isSettled]).toEqual([troubles, isSettled])
   expect(work.troubles.join()).not.toContain('secret')
 })

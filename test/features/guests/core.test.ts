@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { mountOptions, type View } from '../../../src/features/guests/core/mounts.ts'
+import { mountOptions, type SandboxMounts } from '../../../src/features/guests/core/mounts.ts'
 import { keyringFilter } from '../../../src/features/guests/core/system-calls.ts'
 import { renumberGpus, unwrapVariables, wrapVariables } from '../../../src/features/guests/core/variables.ts'
 
 const same = (path: string) => ({ path, real: path })
-const mounts = (view: Partial<View>): string =>
+const mounts = (view: Partial<SandboxMounts>): string =>
   mountOptions({ readOnly: [], hidden: [], writable: [], devices: [], procfs: '/proc', ...view }).join(' ')
 
 test("a data directory in a system folder is covered, and the task's folder in it is mounted afterwards", () => {

@@ -2,11 +2,11 @@
 import { mkdirSync, readdirSync, renameSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { piecesOf } from '../../../src/features/artifacts/node/piece.ts'
-import { afterSetup } from '../../../src/features/files/node/setup.ts'
-import { changesIn } from '../../../src/features/files/process/copies/changes.ts'
+import { readArtifactPieces } from '../../../src/features/artifacts/node/piece.ts'
+import { wrapWithSetup } from '../../../src/features/files/node/setup.ts'
+import { findCopyChanges } from '../../../src/features/files/process/copies/changes.ts'
 import { returnResults } from '../../../src/features/files/process/copies/returned.ts'
-import { treeWithin } from '../../../src/features/files/process/transfer/path-tree.ts'
+import { confinedPathTree } from '../../../src/features/files/process/transfer/path-tree.ts'
 import { walk } from '../../../src/features/files/process/walk.ts'
 import { temporaryFolder, write } from '../files/process/support.ts'
 
@@ -21,21 +21,21 @@ function scene() {
 
 test('checkpoints are not listed behind a link or above the copy', () => {
   const { copy } = scene()
-  const listed = (below: string) => changesIn(copy, { placed: new Map() }, { below }).entries.length
+  const listed = (below: string) => findCopyChanges(copy, { placed: new Map() }, { below }).entries.length
   expect(['own', 'out/node', '../owner'].map(listed)).toEqual([1, 0, 0])
-  expect(treeWithin(copy, copy).entries.map(({ path }) => path)).toEqual(['own', 'own/key'])
-  expect(() => treeWithin(copy, join(copy, 'out/node/key'))).toThrow('key')
+  expect(confinedPathTree(copy, copy).entries.map(({ path }) => path)).toEqual(['own', 'own/key'])
+  expect(() => confinedPathTree(copy, join(copy, 'out/node/key'))).toThrow('key')
 })
 
 test('a file is not sent when its folder has become a link after the listing', async () => {
   const { copy, owner } = scene()
-  const tree = treeWithin(copy, copy)
+  const tree = confinedPathTree(copy, copy)
   const [entry] = tree.entries.filter((one) => one.kind === 'file')
   renameSync(join(copy, 'own'), join(copy, 'former'))
   symlinkSync(join(owner, 'node'), join(copy, 'own'))
   expect(() => entry && tree.open(entry)).toThrow('own/key')
-  await expect(piecesOf(join(copy, 'own/key'), 'own/key', copy)).rejects.toThrow('own/key')
-  expect(await piecesOf(join(copy, 'former/key'), 'former/key', copy)).toHaveLength(1)
+  await expect(readArtifactPieces(join(copy, 'own/key'), 'own/key', copy)).rejects.toThrow('own/key')
+  expect(await readArtifactPieces(join(copy, 'former/key'), 'former/key', copy)).toHaveLength(1)
 })
 
 test('results are not put back through a link that a later command has made', () => {
@@ -56,7 +56,7 @@ test('results are not put back through a link that a later command has made', ()
 test('the state of a setup tells nothing about files outside the copy', () => {
   const { copy, owner } = scene()
   const setup = { run: 'true', when: ['out/node/key', '../owner/node/key'] }
-  const state = () => afterSetup({ argv: ['true'], env: {} }, copy, setup).env['POPULI_SETUP_STATE']
+  const state = () => wrapWithSetup({ argv: ['true'], env: {} }, copy, setup).env['POPULI_SETUP_STATE']
   const before = state()
   write(owner, { 'node/key': 'another' })
   expect(state()).toBe(before)

@@ -4,11 +4,11 @@ import { chmodSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { Callers } from '../../../src/features/guests/node/callers.ts'
-import { exposingPath, privateIn } from '../../../src/features/guests/node/machine-view.ts'
+import { GuestCallerDetector } from '../../../src/features/guests/node/callers.ts'
+import { findPathWithSecrets, findPrivatePaths } from '../../../src/features/guests/node/machine-view.ts'
 import { Sandbox } from '../../../src/features/guests/node/sandbox.ts'
 import { SystemScheduler } from '../../../src/node/index.ts'
-import { desktopSocket, nvidiaNodes } from '../../../src/os/index.ts'
+import { desktopSocket, findNvidiaDeviceNodes } from '../../../src/os/index.ts'
 import { temporaryFolder, write } from '../files/process/support.ts'
 
 test('a GPU gets its own device node, and an unknown one such as a MIG instance gets all', () => {
@@ -22,7 +22,8 @@ test('a GPU gets its own device node, and an unknown one such as a MIG instance 
     'dev/nvidiactl': '',
     'dev/nvidia-modeset': '',
   })
-  const names = (...uuids: string[]) => nvidiaNodes(uuids, root).paths.map((path) => path.split('/').at(-1))
+  const names = (...uuids: string[]) =>
+    findNvidiaDeviceNodes(uuids, root).paths.map((path) => path.split('/').at(-1))
   expect(names()).toEqual([])
   expect(names('GPU-a')).toEqual(['nvidiactl', 'nvidia1'])
   expect(names('MIG-c')).toEqual(['nvidiactl', 'nvidia0', 'nvidia1'])
@@ -33,13 +34,13 @@ test('files and folders that other accounts cannot read are found', () => {
   write(etc, { hosts: '', 'populi/tokens': '', 'keys/one': '' })
   const modes = { hosts: 0o644, populi: 0o755, 'populi/tokens': 0o640, keys: 0o700 }
   for (const [path, mode] of Object.entries(modes)) chmodSync(join(etc, path), mode)
-  expect(privateIn(etc).toSorted()).toEqual([join(etc, 'keys'), join(etc, 'populi/tokens')])
+  expect(findPrivatePaths(etc).toSorted()).toEqual([join(etc, 'keys'), join(etc, 'populi/tokens')])
 })
 
 test('a named path that contains the data directory is found, and one beside it is not', () => {
   const disk = temporaryFolder()
   write(disk, { 'node/identity.key': '', 'photos/one': '' })
-  expect(exposingPath(join(disk, 'node'), [join(disk, 'photos'), disk])).toBe(disk)
+  expect(findPathWithSecrets(join(disk, 'node'), [join(disk, 'photos'), disk])).toBe(disk)
 })
 
 test('only an abstract socket of X or D-Bus counts as that of a desktop', () => {
@@ -87,7 +88,7 @@ test('no value of a variable is an argument, named paths are read-only, and an o
 
 test('after a guest has started, a caller in the pid namespace of the node passes, and one that is gone does not', async () => {
   const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1')
-  const callers = new Callers(new SystemScheduler(), () => true)
+  const callers = new GuestCallerDetector(new SystemScheduler(), () => true)
   onTestFinished(() => {
     callers.stop()
     server.close()

@@ -2,18 +2,18 @@
 import { expect, it } from 'vitest'
 import { bootMs, type ExecutionId } from '../../../src/base/index.ts'
 import type { ExecutionSpec } from '../../../src/exec/index.ts'
-import { HandOver } from '../../../src/features/legacy/node/hand-over.ts'
+import { LegacyExecution } from '../../../src/features/legacy/node/hand-over.ts'
 import {
+  buildLegacyWorkerEnv,
   LegacyExecutor,
   legacyWorkerOf,
-  variablesFor,
 } from '../../../src/features/legacy/node/legacy-executor.ts'
 import type { LegacyMesh, NewMessage } from '../../../src/http/index.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 
 const WORKER = { nodeId: 'old', agent: '5' }
 
-type Parts = ConstructorParameters<typeof HandOver>[0]
+type Parts = ConstructorParameters<typeof LegacyExecution>[0]
 
 function parts(isThere: () => boolean) {
   const sent: string[] = []
@@ -38,7 +38,7 @@ const reader = async (): Promise<void> => undefined
 
 function handOver(isThere: () => boolean) {
   const { sent, parts: all } = parts(isThere)
-  return { sent, execution: new HandOver(all, specOf(), WORKER, reader) }
+  return { sent, execution: new LegacyExecution(all, specOf(), WORKER, reader) }
 }
 
 it('one that an order keeps from working, or that is silent, is not sent anything; the task goes on elsewhere at once', async () => {
@@ -67,7 +67,7 @@ it.each([
   }
   const executor = new LegacyExecutor(here, () => parts(() => false).parts)
   for (let attempt = 0; attempt < 2; attempt++)
-    await executor.run(specOf(variablesFor(WORKER, fallback)), reader).ended
+    await executor.run(specOf(buildLegacyWorkerEnv(WORKER, fallback)), reader).ended
   expect(ran.map(({ env }) => env)).toEqual(Array(runsHere).fill({ POPULI_TASK_ID: '7' }))
 })
 

@@ -2,9 +2,13 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
 import { buildTools } from '../../../src/features/mcp/cli/tools.ts'
-import { argumentsOf, schemaOf } from '../../../src/features/mcp/core/arguments.ts'
-import { cut, fitting, pageOf } from '../../../src/features/mcp/core/results.ts'
-import { agentName } from '../../../src/node/control/index.ts'
+import { buildToolJsonSchema, parseToolArguments } from '../../../src/features/mcp/core/arguments.ts'
+import {
+  decodeOutputPage,
+  truncateAgentList,
+  truncateAgentText,
+} from '../../../src/features/mcp/core/results.ts'
+import { sanitizeAgentName } from '../../../src/node/control/index.ts'
 import { allTaskOptions } from '../../../src/node/task-options/index.ts'
 
 const TOOLS = buildTools(allTaskOptions([]))
@@ -17,7 +21,7 @@ test('pages of any size give the whole text', () => {
       const bytes = Buffer.from(text)
       let read = ''
       for (let from = 0; from < bytes.length; ) {
-        const page = pageOf(bytes.subarray(from, from + size), from, from + size >= bytes.length)
+        const page = decodeOutputPage(bytes.subarray(from, from + size), from, from + size >= bytes.length)
         read += page.text
         from = page.next
       }
@@ -28,18 +32,18 @@ test('pages of any size give the whole text', () => {
 
 test('a page skips half a character at its start, and holds one back only while more can follow', () => {
   const bytes = Buffer.from('€a€').subarray(1, -1)
-  expect(pageOf(bytes, 1, false)).toStrictEqual({ text: 'a', from: 3, next: 4 })
-  expect(pageOf(bytes, 1, true)).toStrictEqual({ text: 'a\ufffd', from: 3, next: 6, binary: true })
+  expect(decodeOutputPage(bytes, 1, false)).toStrictEqual({ text: 'a', from: 3, next: 4 })
+  expect(decodeOutputPage(bytes, 1, true)).toStrictEqual({ text: 'a\ufffd', from: 3, next: 6, binary: true })
 })
 
 test('colours are left out', () => {
-  expect(pageOf(Buffer.from('\x1b[1;31mred\x1b[0m\r\n'), 0, true).text).toBe('red\r\n')
+  expect(decodeOutputPage(Buffer.from('\x1b[1;31mred\x1b[0m\r\n'), 0, true).text).toBe('red\r\n')
 })
 
 test('long lists and texts are cut', () => {
   const entry = 'x'.repeat(LIMITS.agentListCharsMax / 2 - 2)
-  expect(fitting([entry, entry, entry, entry])).toStrictEqual([entry, entry, '2 more are left out'])
-  expect(cut(entry)).toHaveLength(LIMITS.agentTextCharsMax + 1)
+  expect(truncateAgentList([entry, entry, entry, entry])).toStrictEqual([entry, entry, '2 more are left out'])
+  expect(truncateAgentText(entry)).toHaveLength(LIMITS.agentTextCharsMax + 1)
 })
 
 test.each([
@@ -58,26 +62,32 @@ test.each([
   ],
   [{ env: '["A=1"]' }, { env: ['A=1'] }],
 ])('arguments as models send them: %j', (given, meant) => {
-  expect(argumentsOf(WORK, { command: 'ls', ...given })).toStrictEqual({ command: 'ls', ...meant })
+  expect(parseToolArguments(WORK, { command: 'ls', ...given })).toStrictEqual({ command: 'ls', ...meant })
 })
 
 test('a wrong argument is named with what it accepts', () => {
-  expect(() => argumentsOf(WORK, { cmd: 'ls' })).toThrow('invalid argument "cmd": expected command, files')
-  expect(() => argumentsOf(WORK, { command: 'ls', gpus: 'all' })).toThrow('gpus "all": expected a number')
-  expect(() => argumentsOf(WORK, {})).toThrow('command "": expected a string')
+  expect(() => parseToolArguments(WORK, { cmd: 'ls' })).toThrow(
+    'invalid argument "cmd": expected command, files',
+  )
+  expect(() => parseToolArguments(WORK, { command: 'ls', gpus: 'all' })).toThrow(
+    'gpus "all": expected a number',
+  )
+  expect(() => parseToolArguments(WORK, {})).toThrow('command "": expected a string')
 })
 
 test('the schemas have only what every client accepts', () => {
   for (const { input } of Object.values(TOOLS))
-    expect(JSON.stringify(schemaOf(input))).not.toMatch(/"(\$schema|anyOf|additionalProperties|minLength)"/)
-  expect(schemaOf(WORK)).toMatchObject({
+    expect(JSON.stringify(buildToolJsonSchema(input))).not.toMatch(
+      /"(\$schema|anyOf|additionalProperties|minLength)"/,
+    )
+  expect(buildToolJsonSchema(WORK)).toMatchObject({
     required: ['command'],
     properties: { gpus: { type: 'number' }, env: { type: 'array', items: { type: 'string' } } },
   })
 })
 
 test('the name of a client is safe in a header and a log', () => {
-  expect(['Claude Code\n\x1b', '编码', 'x'.repeat(99)].map(agentName)).toStrictEqual([
+  expect(['Claude Code\n\x1b', '编码', 'x'.repeat(99)].map(sanitizeAgentName)).toStrictEqual([
     'Claude-Code',
     'unnamed',
     'x'.repeat(LIMITS.agentNameCharsMax),
@@ -86,5 +96,5 @@ test('the name of a client is safe in a header and a log', () => {
 
 test('a page has only the last state of a progress bar, and keeps the line ends of Windows', () => {
   const output = new TextEncoder().encode('a\r\n 1%\r 2%\r99%\r\ndone')
-  expect(pageOf(output, 0, true)).toMatchObject({ text: 'a\r\n99%\r\ndone', next: output.length })
+  expect(decodeOutputPage(output, 0, true)).toMatchObject({ text: 'a\r\n99%\r\ndone', next: output.length })
 })

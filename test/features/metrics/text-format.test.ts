@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { textOf } from '../../../src/features/metrics/node/text-format.ts'
-import type { Family } from '../../../src/node/events/metric-family.ts'
+import { formatPrometheusText } from '../../../src/features/metrics/node/text-format.ts'
+import type { MetricFamily } from '../../../src/node/events/metric-family.ts'
 import { Histogram } from '../../../src/node/events/metric-family.ts'
 import { parseStrictly } from './strict-parser.ts'
 
-const family = (more: Partial<Family>): Family => ({
+const family = (more: Partial<MetricFamily>): MetricFamily => ({
   name: 'a_total',
   type: 'counter',
   help: 'Counts.',
@@ -15,7 +15,7 @@ const family = (more: Partial<Family>): Family => ({
 describe('the text format of Prometheus', () => {
   it('is exactly this', () => {
     const gauge = family({ name: 'b', type: 'gauge', samples: [{ labels: { x: '1' }, value: 0.5 }] })
-    expect(textOf([family({}), gauge], { node: 'desk' })).toBe(`# HELP a_total Counts.
+    expect(formatPrometheusText([family({}), gauge], { node: 'desk' })).toBe(`# HELP a_total Counts.
 # TYPE a_total counter
 a_total{node="desk"} 1
 # HELP b Counts.
@@ -27,7 +27,9 @@ b{node="desk",x="1"} 0.5
   it('escapes labels and help, so that any text comes back', () => {
     const text = 'a "quoted" \\ C:\\new\nline {x="1"} äöü 机器'
     const help = 'One \\ and\ntwo.'
-    const scrape = parseStrictly(textOf([family({ help, samples: [{ labels: { text }, value: 1 }] })]))
+    const scrape = parseStrictly(
+      formatPrometheusText([family({ help, samples: [{ labels: { text }, value: 1 }] })]),
+    )
     expect(scrape.series).toEqual([{ name: 'a_total', labels: { text }, value: 1 }])
     expect(scrape.families.get('a_total')?.help).toBe(help)
   })
@@ -37,14 +39,18 @@ b{node="desk",x="1"} 0.5
       labels: { at: String(at) },
       value,
     }))
-    expect(textOf([family({ samples })])).toBe('')
-    expect(parseStrictly(textOf([family({ samples: [...samples, { value: 2 }] })])).series).toHaveLength(1)
+    expect(formatPrometheusText([family({ samples })])).toBe('')
+    expect(
+      parseStrictly(formatPrometheusText([family({ samples: [...samples, { value: 2 }] })])).series,
+    ).toHaveLength(1)
   })
 
   it('has in each class of a histogram the smaller values as well', () => {
     const histogram = new Histogram([0.1, 1])
     for (const value of [0.05, 0.1, 0.5, 7]) histogram.observe(value)
-    const text = textOf([family({ name: 's', type: 'histogram', samples: [{ value: histogram }] })])
+    const text = formatPrometheusText([
+      family({ name: 's', type: 'histogram', samples: [{ value: histogram }] }),
+    ])
     const { series, value } = parseStrictly(text)
     const buckets = series.filter(({ name }) => name === 's_bucket')
     expect(buckets.map(({ labels, value: count }) => [labels['le'], count])).toEqual([

@@ -2,19 +2,19 @@ import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
 import { ExportQueue } from '../../../src/features/otel/node/export-queue.ts'
-import type { Posted } from '../../../src/features/otel/node/otlp-post.ts'
+import type { OtlpPostResult } from '../../../src/features/otel/node/otlp-post.ts'
 import { VirtualTime } from '../../node/support/virtual-time.ts'
 
-const TAKEN: Posted = { type: 'taken', rejected: 0 }
-const AWAY: Posted = { type: 'later', why: 'away', afterMs: 0 }
+const TAKEN: OtlpPostResult = { type: 'taken', rejected: 0 }
+const AWAY: OtlpPostResult = { type: 'later', why: 'away', afterMs: 0 }
 const items = (count: number): readonly string[] => Array.from({ length: count }, () => '{}')
 
-function scene(answer: (stop: AbortSignal) => Posted | Promise<Posted>) {
+function scene(answer: (stop: AbortSignal) => OtlpPostResult | Promise<OtlpPostResult>) {
   const time = new VirtualTime()
   const begin = time.now()
   const posts: string[] = []
   const problems: string[] = []
-  const post = async (batch: readonly string[], stop: AbortSignal): Promise<Posted> => {
+  const post = async (batch: readonly string[], stop: AbortSignal): Promise<OtlpPostResult> => {
     posts.push(`${batch.length} at ${Math.round((time.now() - begin) / 1000)} s`)
     return answer(stop)
   }

@@ -7,7 +7,7 @@ import { create } from '../../../src/features/overview/node/index.ts'
 import type { OVERVIEW_CALLS, OverviewView } from '../../../src/features/overview/spec.ts'
 import type { Handlers } from '../../../src/node/control/call.ts'
 import type { RunRequest } from '../../../src/node/control/index.ts'
-import { GpuHours } from '../../../src/node/devices/gpu-hours.ts'
+import { GpuMetricsHistory } from '../../../src/node/devices/gpu-hours.ts'
 import type { Host } from '../../../src/node/host.ts'
 import { LocalControl } from '../../../src/node/local/local-control.ts'
 import type { Device } from '../../../src/placement/index.ts'
@@ -52,7 +52,7 @@ async function start(
 /** Only the parts that the overview needs. */
 function controlOf(name: string): Handlers<typeof OVERVIEW_CALLS> {
   const { node, time, peer, registry } = mesh.get(name)
-  const gpus = { facts: { gpus: [], poll: undefined, others: [] }, hours: new GpuHours() }
+  const gpus = { facts: { gpus: [], poll: undefined, others: [] }, hours: new GpuMetricsHistory() }
   const self = { peerId: peer, nodeId: name, scopeId: 'scope' }
   const parts = { node, clock: time, scheduler: time, self, gpus, registry, config: TEST_CONFIG }
   const core = new LocalControl({

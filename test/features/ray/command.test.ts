@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { rayCommand, rayParts } from '../../../src/features/ray/node/command.ts'
+import { rayCommand, splitRayCommand } from '../../../src/features/ray/node/command.ts'
 
 describe('the Python that starts Ray', () => {
   it.each([
@@ -12,17 +12,20 @@ describe('the Python that starts Ray', () => {
     ['uv run --extra gpu -- vllm serve', 'uv run --extra gpu python', 'vllm serve'],
     ['/opt/bin/conda run -n python python a.py', '/opt/bin/conda run -n python python', 'python a.py'],
   ])('for `%s` is `%s`', (typed, python, command) => {
-    expect(rayParts(typed.split(' '))).toEqual({ python: python.split(' '), command: command.split(' ') })
+    expect(splitRayCommand(typed.split(' '))).toEqual({
+      python: python.split(' '),
+      command: command.split(' '),
+    })
   })
 
   it('is found by a shell for other programs, which gets their names only as arguments', () => {
-    const { python, command } = rayParts(['$(id)', 'a b'])
+    const { python, command } = splitRayCommand(['$(id)', 'a b'])
     expect(python).toEqual(['sh', '-c', expect.not.stringContaining('$(id)'), '$(id)'])
     expect(command).toEqual(['$(id)', 'a b'])
   })
 
   it.each(['uv run --extra gpu vllm serve', 'uv run', 'uv run --'])('is not guessed for `%s`', (typed) => {
-    expect(() => rayParts(typed.split(' '))).toThrow('where the options of `uv run` end')
+    expect(() => splitRayCommand(typed.split(' '))).toThrow('where the options of `uv run` end')
   })
 })
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Judge, replay } from '../../../src/features/reactions/node/judge.ts'
+import { RuleJudge, replayRuleEvents } from '../../../src/features/reactions/node/judge.ts'
 import { orderReasonOf, type RuleEvent } from '../../../src/features/reactions/node/rule-event.ts'
 import { event, MINUTE, rulesOf } from './support.ts'
 
@@ -10,7 +10,7 @@ const isLaptop = (node: string): boolean => node === 'laptop'
 /** The minute and the outcome of each verdict. */
 function judged(text: string, events: readonly RuleEvent[], self = 'desk'): readonly string[] {
   const others = ['desk', 'attic', 'laptop'].filter((name) => name !== self)
-  return replay(rulesOf(text).rules, events, { self, isLaptop, others }, 2000 * MINUTE).map(
+  return replayRuleEvents(rulesOf(text).rules, events, { self, isLaptop, others }, 2000 * MINUTE).map(
     ({ atUnixMs, outcome }) => `${atUnixMs / MINUTE} ${outcome}`,
   )
 }
@@ -142,10 +142,10 @@ test('a higher priority goes first, and a cooldown survives a restart with reord
     rule('on = "task:failed"', 'priority = 5'),
   ]
   const around = { self: 'desk', isLaptop, isAlone: () => false }
-  const before = new Judge(around)
+  const before = new RuleJudge(around)
   before.use(rulesOf(low + high).rules)
   expect(before.hear(failed(1), MINUTE).map(({ rule }) => rule.name)).toEqual(['rule-2', 'rule-1'])
-  const after = new Judge(around, before.state)
+  const after = new RuleJudge(around, before.state)
   after.use(rulesOf(high + low).rules)
   expect(after.hear(failed(2), 2 * MINUTE).map(({ outcome }) => outcome)).toEqual(['fired', 'cooldown'])
 })

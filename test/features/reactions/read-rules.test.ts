@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { FEATURES } from '../../../src/features/index.ts'
-import { readRules, unknownReasons } from '../../../src/features/reactions/node/read-rules.ts'
+import { listUnknownReasonWarnings, readRules } from '../../../src/features/reactions/node/read-rules.ts'
 import { readConfigFile } from '../../../src/node/config/index.ts'
 import { writeSettings } from '../../../src/node/config/write-settings.ts'
 import { rulesOf } from './support.ts'
@@ -66,5 +66,5 @@ test.each([
   ['admin:order_accepted', 'quarantined', []],
 ])('a rule on %s with the reason %s gets the warnings %j', (type, reason, words) => {
   const { rules } = rulesOf(`[[reaction]]\non = "${type}"\nreason = "${reason}"\ndo.speak = "say"\n`)
-  expect(rules.flatMap(unknownReasons)).toEqual(words.map((word) => expect.stringContaining(word)))
+  expect(rules.flatMap(listUnknownReasonWarnings)).toEqual(words.map((word) => expect.stringContaining(word)))
 })

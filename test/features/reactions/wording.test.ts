@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { EVENT_TYPES } from '../../../src/base/index.ts'
-import { publicPart } from '../../../src/features/reactions/node/relay.ts'
-import { textOf } from '../../../src/features/reactions/node/wording.ts'
+import { redactRuleEvent } from '../../../src/features/reactions/node/relay.ts'
+import { describeRuleEvent } from '../../../src/features/reactions/node/wording.ts'
 import { event } from './support.ts'
 
 const DETAIL = { taskId: 4711, name: 'train', schedule: 'photos', run: 3, state: 'failed', times: 2 }
@@ -9,7 +9,9 @@ const TYPES = Object.keys(EVENT_TYPES).filter((type) => !type.startsWith('contro
 
 test('each type of event has a message of its own, which names its subject', () => {
   const detail = { ...DETAIL, ms: 1000, by: 'desk' }
-  const texts = TYPES.map((type) => textOf({ ...event(1, type, 'attic', detail), reason: 'quarantined' }))
+  const texts = TYPES.map((type) =>
+    describeRuleEvent({ ...event(1, type, 'attic', detail), reason: 'quarantined' }),
+  )
   expect(new Set(texts).size).toBe(TYPES.length)
   for (const [at, text] of texts.entries()) {
     expect(text).toMatch(TYPES[at]?.startsWith('task:') ? /4711|train|photos/ : /attic/)
@@ -31,5 +33,5 @@ test.each([
     '"train" has failed on attic: 5 of 12 members did not complete.',
   ],
 ])('%s with %j tells its result, also on another machine', (type, detail, text) => {
-  expect(textOf(publicPart(event(1, type, 'attic', { ...DETAIL, ...detail })))).toBe(text)
+  expect(describeRuleEvent(redactRuleEvent(event(1, type, 'attic', { ...DETAIL, ...detail })))).toBe(text)
 })

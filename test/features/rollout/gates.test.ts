@@ -7,13 +7,13 @@ import { CodedError, LIMITS } from '../../../src/base/index.ts'
 import { answerCall } from '../../../src/features/dashboard/node/page-calls.ts'
 import type { BrowserView } from '../../../src/features/dashboard/spec.ts'
 import { ALL_CALLS } from '../../../src/features/index.ts'
-import { Deeds } from '../../../src/features/reactions/node/deeds.ts'
+import { RuleActionRunner } from '../../../src/features/reactions/node/deeds.ts'
 import { WEEK_MS } from '../../../src/features/rollout/node/gates.ts'
 import { exposedUrls } from '../../../src/features/rollout/node/machine-evidence.ts'
 import { isReaction, ROLLOUT_CALLS } from '../../../src/features/rollout/spec.ts'
 import { Control } from '../../../src/node/control/control.ts'
 import { CORE_CALLS } from '../../../src/node/control/core-calls.ts'
-import { Listening } from '../../../src/node/listening.ts'
+import { ListenerManager } from '../../../src/node/listening.ts'
 import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
 import { FakeControl } from '../../node/control/fake-control.ts'
@@ -48,7 +48,7 @@ it('ports: an interface is missing, and a key is readable for all', async () => 
   const key = join(at.a.dataDir, 'identity.key')
   writeFileSync(key, '', { mode: 0o600 })
   expect(await verdict('ports')).toBe('go')
-  const listening = new Listening({
+  const listening = new ListenerManager({
     ...at.a,
     config: { ...at.a.config, peerOn: ['wg0'] },
     interfaces: () => [],
@@ -133,7 +133,7 @@ async function react({ at, mesh }: Scene, rule: string, outcome: 'fired' | 'watc
   const set = rulesOf(
     `[[notify]]\nname = "screen"\ntype = "desktop"\n[[reaction]]\non = "task:failed"\n${rule}`,
   )
-  const deeds = new Deeds({
+  const deeds = new RuleActionRunner({
     ...at.a,
     controlFor: (who) => controlOf(new FakeControl()).as(who, CORE_CALLS),
     post: async () => undefined,

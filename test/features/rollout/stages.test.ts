@@ -1,6 +1,11 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
-import { firstCanary, fromShare, hasTask, nextCanary } from '../../../src/features/rollout/node/canary.ts'
+import {
+  canaryIncludesTask,
+  firstCanary,
+  minCanaryShareOf,
+  nextCanary,
+} from '../../../src/features/rollout/node/canary.ts'
 import type { Canary } from '../../../src/features/rollout/spec.ts'
 import { switchScene } from './scene.ts'
 
@@ -18,7 +23,7 @@ it('the usual stages take in about their share, drop no task, and open the other
   let before: typeof all = []
   let canary: Canary | undefined = firstCanary({ sessions: ['session 1'], channels: ['cli'] })
   for (; canary !== undefined; canary = nextCanary(canary, USUAL)) {
-    const isIn = hasTask.bind(undefined, canary)
+    const isIn = canaryIncludesTask.bind(undefined, canary)
     expect(before.every(isIn)).toBe(true)
     before = all.filter(isIn)
     counts.push(before.length)
@@ -33,7 +38,7 @@ it('the usual stages take in about their share, drop no task, and open the other
 it('3 machines: each stage needs evidence of its own, which survives a restart', async () => {
   const { mesh, at, run, drill, restart } = await switchScene()
   const next = (anyway?: string) =>
-    at.a.rollout.ask({ does: 'next', wish: { ...USUAL, share: fromShare('') }, anyway })
+    at.a.rollout.ask({ does: 'next', wish: { ...USUAL, share: minCanaryShareOf('') }, anyway })
   await expect(next()).rejects.toMatchObject({ code: 'rollout.not_started' })
   drill()
   await run(20)

@@ -5,9 +5,9 @@ import { addCommand } from '../../../src/cli/index.ts'
 import { defineFeature } from '../../../src/features/feature.ts'
 import { settingsOf } from '../../../src/node/config/index.ts'
 import { call } from '../../../src/node/control/index.ts'
-import type { Host, Parts } from '../../../src/node/index.ts'
+import type { FeatureParts, Host } from '../../../src/node/index.ts'
 import { peerRequest } from '../../../src/node/peers/index.ts'
-import { ALL, GIVES } from '../../../src/node/roles/index.ts'
+import { ALL, SUBMITTING_ROLES } from '../../../src/node/roles/index.ts'
 
 const SETTINGS = {
   greeting: setting({
@@ -23,7 +23,7 @@ const SETTINGS = {
 export const GREET_CALLS = {
   greet: call({
     route: 'POST /v1/greet',
-    roles: GIVES,
+    roles: SUBMITTING_ROLES,
     input: z.object({ node: z.string() }),
     output: z.string(),
     audit: ({ node }) => ({ action: 'greet.send', subject: node }),
@@ -32,7 +32,7 @@ export const GREET_CALLS = {
 
 const GREET = peerRequest('greet.send', { roles: ALL, input: z.string(), output: z.string() })
 
-function create({ node, registry, config, identity }: Host): Parts<typeof GREET_CALLS> {
+function create({ node, registry, config, identity }: Host): FeatureParts<typeof GREET_CALLS> {
   node.rpc.handle(GREET, (name) => `${settingsOf(config, SETTINGS).greeting}, ${name}`)
   return {
     handlers: {

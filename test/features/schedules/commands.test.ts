@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
-import { settingsOf, signSettings } from '../../../src/features/schedules/node/schedule-text.ts'
+import { parseScheduleSettings, signSettings } from '../../../src/features/schedules/node/schedule-text.ts'
 import { done } from '../../node/support/expelling.ts'
 import { standInKeys } from '../../node/support/order-keys.ts'
 import { Scene } from './scene.ts'
@@ -74,7 +74,10 @@ it('the first Sunday of a month means that in a new schedule, and a stored one k
     /next on Sun 2023-12-03 .*\nThen on Sun 2024-01-07 09:00, Sun 2024-02-04/,
   )
   const { node, peer } = scene.mesh.get('desk')
-  const signed = signSettings(standInKeys(peer), 'job', { ...settingsOf(scene.row().versions[0].text), cron })
+  const signed = signSettings(standInKeys(peer), 'job', {
+    ...parseScheduleSettings(scene.row().versions[0].text),
+    cron,
+  })
   await done(
     scene.mesh,
     node.client.execute({ type: 'schedule.put', name: 'job', replaces: 1, signed }, 5000),

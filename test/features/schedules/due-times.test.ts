@@ -7,15 +7,15 @@ import { executeSchedule } from '../../../src/authority/schedule-commands.ts'
 import type { ScheduleCommand } from '../../../src/authority/schedule-rows.ts'
 import { Tables } from '../../../src/authority/tables.ts'
 import { logIndex, type PeerId, present, Random, taskId, term, unixMs } from '../../../src/base/index.ts'
-import { stepWhenDue } from '../../../src/features/schedules/node/due-times.ts'
-import type { Settings } from '../../../src/features/schedules/node/schedule-text.ts'
+import { decideDueStep } from '../../../src/features/schedules/node/due-times.ts'
+import type { ScheduleSettings } from '../../../src/features/schedules/node/schedule-text.ts'
 import { Timetable } from '../../../src/features/schedules/timetable.ts'
 
 const [EVERY_MS, LATE_MS, START] = [300_000, 120_000, Date.UTC(2027, 0)]
 const name = 'photos'
 const place = { peer: 'attic' as PeerId, taskId: taskId('1') }
 const reading = {
-  settings: { lateMs: LATE_MS } as Settings,
+  settings: { lateMs: LATE_MS } as ScheduleSettings,
   timetable: new Timetable('*/5 * * * *', 'Europe/Berlin'),
 }
 
@@ -37,7 +37,7 @@ it('100,000 due times under changing leaders: none begins two runs, and each tha
   }
   apply({ type: 'schedule.put', name, replaces: 0, signed: { json: '{}', signature: new Uint8Array(1) } })
   const stepAt = (now: number) =>
-    stepWhenDue(row(), reading, {
+    decideDueStep(row(), reading, {
       now: unixMs(now),
       blocker: undefined,
       isHeldUp: () => false,

@@ -1,8 +1,8 @@
 /** A virtual mesh with local networks, in which a magic packet continues the stopped machine whose address it has. */
 import { expect, onTestFinished } from 'vitest'
 import { nodeId, present, type Role, silentLogger } from '../../../src/base/index.ts'
-import { contains } from '../../../src/features/wake/core/magic-packet.ts'
-import type { System } from '../../../src/features/wake/node/system.ts'
+import { subnetContainsHost } from '../../../src/features/wake/core/magic-packet.ts'
+import type { WakeSystem } from '../../../src/features/wake/node/system.ts'
 import { createWaking, type WakeSettings } from '../../../src/features/wake/node/waking.ts'
 import type { WakeNotice } from '../../../src/features/wake/spec.ts'
 import type { NodeEvent, RunRequest } from '../../../src/node/control/index.ts'
@@ -128,7 +128,7 @@ export class WakeScene {
     entry.node.hooks.add(machine.parts)
   }
 
-  private systemOf(name: string, machine: Machine): System {
+  private systemOf(name: string, machine: Machine): WakeSystem {
     return {
       cards: () => {
         const { mac, cidr } = machine
@@ -138,7 +138,7 @@ export class WakeScene {
         for (const [target, { mac, place, cidr, listens }] of this.machines) {
           if (Buffer.from(packet.slice(-6)).toString('hex') !== mac.replaceAll(':', '')) continue
           this.packets.push(`${name} > ${target}`)
-          if (listens && place === machine.place && contains(cidr ?? '0.0.0.0/0', to))
+          if (listens && place === machine.place && subnetContainsHost(cidr ?? '0.0.0.0/0', to))
             this.mesh.time.after(RESUME_MS, () => this.isAsleep(target) && this.mesh.goOn(target))
         }
       },

@@ -4,7 +4,7 @@ import type { NetworkInterfaceInfo } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { broadcastsFor } from '../../../src/features/wake/core/magic-packet.ts'
-import { cardsOf, LINUX } from '../../../src/features/wake/node/system.ts'
+import { cardsOf, LINUX_WAKE_SYSTEM } from '../../../src/features/wake/node/system.ts'
 import { temporaryFolder } from '../../node/control/harness.ts'
 
 const MAC = '02:00:00:00:00:01'
@@ -78,7 +78,9 @@ it.each([
   ['exit 127', undefined, 'unknown'],
 ])('ethtool does `%s`, and the kernel says %s: wake-on-LAN is %s', async (ethtool, mayWake, state) => {
   await programs({ ethtool })
-  expect(await LINUX.wakeOnLan({ name: 'eth0', mac: MAC, cidr: '', isWireless: false, mayWake })).toBe(state)
+  expect(
+    await LINUX_WAKE_SYSTEM.wakeOnLan({ name: 'eth0', mac: MAC, cidr: '', isWireless: false, mayWake }),
+  ).toBe(state)
 })
 
 it.each([
@@ -93,17 +95,17 @@ it.each([
   await programs({
     loginctl: `[ $1 = list-sessions ] && { printf '${rows}'; exit; }\nshift 2; for id; do case $id in ${classes} *) exit 1;; esac; done`,
   })
-  expect(await LINUX.isAnyoneLoggedIn()).toBe(expected)
+  expect(await LINUX_WAKE_SYSTEM.isAnyoneLoggedIn()).toBe(expected)
 })
 
 it('without logind, the node does not conclude that nobody is logged in', async () => {
   await programs({ loginctl: 'echo "Failed to connect to bus: Host is down" >&2; exit 1' })
-  await expect(LINUX.isAnyoneLoggedIn()).rejects.toThrow('Failed to connect to bus')
+  await expect(LINUX_WAKE_SYSTEM.isAnyoneLoggedIn()).rejects.toThrow('Failed to connect to bus')
 })
 
 it('a suspend respects sleep locks, and fails with the reason of systemctl', async () => {
   const folder = await programs({ systemctl: 'echo "$@" > "$0.args"; echo "Access denied" >&2; exit 1' })
-  await expect(LINUX.suspend()).rejects.toThrow(/^Access denied$/)
+  await expect(LINUX_WAKE_SYSTEM.suspend()).rejects.toThrow(/^Access denied$/)
   expect(await readFile(join(folder, 'systemctl.args'), 'utf8')).toMatch(/^suspend .*--check-inhibitors=yes/)
 })
 
@@ -112,5 +114,5 @@ it.each([
   ['challenge', true],
 ])('logind answers CanSuspend with %s: polkit denies it: %s', async (answer, isDenied) => {
   await programs({ busctl: `echo 's "${answer}"'` })
-  expect((await LINUX.suspendDeniedTo()) !== undefined).toBe(isDenied)
+  expect((await LINUX_WAKE_SYSTEM.suspendDeniedTo()) !== undefined).toBe(isDenied)
 })

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { multiaddr } from '@multiformats/multiaddr'
 import { afterAll, expect, test } from 'vitest'
-import { stillThere } from '../../../src/net/addresses.ts'
+import { dropStaleAddresses } from '../../../src/net/addresses.ts'
 import { reachableAddresses } from '../../../src/net/interfaces/index.ts'
 import { kindOfInterface } from '../../../src/os/linux/network.ts'
 
@@ -56,5 +56,8 @@ test('addresses of container bridges and link-local ones are told to nobody, loo
   const listened = ['192.168.1.5', '172.17.0.1', '10.8.0.5', '10.8.0.6'].map((ip) =>
     multiaddr(`/ip4/${ip}/tcp/1`),
   )
-  expect(stillThere(listened, table).map(String)).toEqual(['/ip4/192.168.1.5/tcp/1', '/ip4/10.8.0.5/tcp/1'])
+  expect(dropStaleAddresses(listened, table).map(String)).toEqual([
+    '/ip4/192.168.1.5/tcp/1',
+    '/ip4/10.8.0.5/tcp/1',
+  ])
 })

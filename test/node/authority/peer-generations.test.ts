@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { type CodedError, type PeerId, silentLogger } from '../../../src/base/index.ts'
-import type { Introduction, Recollection } from '../../../src/node/authority/introduction-messages.ts'
-import { type DoubledPeer, PeerGenerations } from '../../../src/node/authority/peer-generations.ts'
+import type { Introduction, IntroductionReply } from '../../../src/node/authority/introduction-messages.ts'
+import { type DuplicatedPeer, PeerGenerations } from '../../../src/node/authority/peer-generations.ts'
 import type { Rpc } from '../../../src/node/peers/rpc.ts'
 import type { PeerEvent, Transport } from '../../../src/node/transport/ports.ts'
 import { NO_CONFIGURATION } from '../../../src/raft/configuration.ts'
@@ -16,13 +16,13 @@ const pledge = { ...NO_PLEDGE, term: 5 as never, index: 7 as never, entryTerm: 4
 /** A node that attic introduces itself to, over restarts. */
 class Desk {
   readonly time = new VirtualTime()
-  readonly doubled: DoubledPeer[] = []
+  readonly doubled: DuplicatedPeer[] = []
   readonly failures: CodedError[] = []
   /** The process of attic that holds the connection. */
   there = ''
   private readonly kept = new Map<string, Uint8Array>()
   private pledges = new Pledges()
-  private introduce: (introduction: Introduction, from: PeerId) => Promise<Recollection> = () =>
+  private introduce: (introduction: Introduction, from: PeerId) => Promise<IntroductionReply> = () =>
     Promise.reject()
   private tellPeer: (event: PeerEvent) => void = () => undefined
   private lives = this.start()
@@ -40,7 +40,7 @@ class Desk {
     this.tellPeer({ type: 'disconnected', peer: attic, byPeer })
   }
 
-  async meet(process: string, upMs: number): Promise<Recollection> {
+  async meet(process: string, upMs: number): Promise<IntroductionReply> {
     this.there = process
     return this.introduce({ process, upMs, addresses: [`/at/${process}`] }, attic)
   }

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { silentLogger } from '../../../src/base/index.ts'
 import { FEATURES } from '../../../src/features/index.ts'
-import { tellIdleVariables } from '../../../src/node/config/index.ts'
+import { warnAboutUnusedVariables } from '../../../src/node/config/index.ts'
 import { allSettings } from '../../../src/node/config/settings.ts'
 import { REPLACED_VARIABLES } from '../../../src/node/config/variables.ts'
 
 function toldOf(env: Readonly<Record<string, string>>): readonly unknown[] {
   const told: unknown[] = []
-  tellIdleVariables(env, { ...silentLogger, warn: (...args: unknown[]) => told.push(args) }, FEATURES)
+  warnAboutUnusedVariables(env, { ...silentLogger, warn: (...args: unknown[]) => told.push(args) }, FEATURES)
   return told
 }
 

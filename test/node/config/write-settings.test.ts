@@ -14,8 +14,8 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { FEATURES } from '../../../src/features/index.ts'
-import { changeLend, loadConfig } from '../../../src/node/config/index.ts'
-import { withSetting } from '../../../src/node/config/toml-edit.ts'
+import { loadConfig, updateLendSetting } from '../../../src/node/config/index.ts'
+import { setTomlValue } from '../../../src/node/config/toml-edit.ts'
 
 let dataDir: string
 let path: string
@@ -26,7 +26,7 @@ beforeEach(() => {
 afterEach(() => rmSync(dataDir, { recursive: true, force: true }))
 
 const lend = (on: boolean) =>
-  changeLend(dataDir, on, () => loadConfig({ features: FEATURES, dataDir, env: {}, flags: {} }))
+  updateLendSetting(dataDir, on, () => loadConfig({ features: FEATURES, dataDir, env: {}, flags: {} }))
 
 test.each([
   ['an empty file', '', 'remote.lend = true\n'],
@@ -54,8 +54,8 @@ test.each([
   ],
   ['CRLF', '[remote]\r\nlending = "last"\r\n', '[remote]\r\nlend = true\r\nlending = "last"\r\n'],
 ])('%s: one line changes', (_, before, after) => {
-  expect(withSetting(before, 'remote.lend', true)).toBe(after)
-  expect(withSetting(after, 'remote.lend', true)).toBe(after)
+  expect(setTomlValue(before, 'remote.lend', true)).toBe(after)
+  expect(setTomlValue(after, 'remote.lend', true)).toBe(after)
 })
 
 test('any file of known settings: all other lines stay, and off after on gives back the value', () => {
@@ -69,14 +69,14 @@ test('any file of known settings: all other lines stay, and off after on gives b
       const text = `${lines.join('\n')}\n${table}`.replaceAll('\n', eol)
       let on: string | undefined
       try {
-        on = withSetting(text, 'remote.lend', true)
+        on = setTomlValue(text, 'remote.lend', true)
       } catch {
         return // not TOML
       }
       expect(on).toBeDefined()
       const left = (on ?? '').split(eol)
       for (const old of text.split(eol)) if (!/^(remote\.)?lend /.test(old)) expect(left).toContain(old)
-      expect(withSetting(on ?? '', 'remote.lend', false)).toBe(
+      expect(setTomlValue(on ?? '', 'remote.lend', false)).toBe(
         on?.replace(/^((remote\.)?lend =) true/m, '$1 false'),
       )
     }),

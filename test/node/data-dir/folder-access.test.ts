@@ -14,7 +14,7 @@ import { join, relative } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
 import { initNode } from '../../../src/library/index.ts'
-import { type Account, checkFolder } from '../../../src/node/data-dir/folder-access.ts'
+import { type Account, checkDataDirAccess } from '../../../src/node/data-dir/folder-access.ts'
 import { FolderWatch } from '../../../src/node/data-dir/folder-watch.ts'
 
 let dataDir: string
@@ -38,7 +38,7 @@ const failing = (code: string): Error => Object.assign(new Error(code), { code }
 
 function refusal(account?: Account): CodedError {
   try {
-    checkFolder(dataDir, { command: 'up' }, account)
+    checkDataDirAccess(dataDir, { command: 'up' }, account)
   } catch (thrown) {
     if (thrown instanceof CodedError) return thrown
     throw thrown
@@ -98,13 +98,13 @@ describe('an account without access', () => {
       },
     }
     const fresh = join(place, 'not/there')
-    expect(() => checkFolder(fresh, { command: 'init', isMaking: true }, account)).toThrow(
+    expect(() => checkDataDirAccess(fresh, { command: 'init', isMaking: true }, account)).toThrow(
       expect.objectContaining({
         code: 'store.no_access',
         hint: expect.stringContaining(`\`sudo install -d -m 700 -o 4000000 ${fresh}\``),
       }),
     )
-    checkFolder(fresh, { command: 'up' }, account)
+    checkDataDirAccess(fresh, { command: 'up' }, account)
   })
 
   test('to a disk that is mounted read-only can still look into its store', () => {
@@ -115,7 +115,7 @@ describe('an account without access', () => {
         if ((mode & 2) !== 0) throw failing('EROFS')
       },
     }
-    checkFolder(dataDir, { command: 'store check', isReading: true }, account)
+    checkDataDirAccess(dataDir, { command: 'store check', isReading: true }, account)
   })
 })
 
@@ -138,12 +138,12 @@ test.runIf(process.geteuid?.() === 0)(
   () => {
     chownSync(dataDir, 4_000_000, 4_000_000)
     const purpose = { command: 'init', isMaking: true }
-    expect(() => checkFolder(dataDir, purpose)).not.toThrow()
+    expect(() => checkDataDirAccess(dataDir, purpose)).not.toThrow()
     rmSync(join(dataDir, 'identity.key'))
-    expect(() => checkFolder(dataDir, purpose)).not.toThrow()
+    expect(() => checkDataDirAccess(dataDir, purpose)).not.toThrow()
     writeFileSync(join(dataDir, 'identity.key'), '')
     chownSync(join(dataDir, 'identity.key'), 4_000_000, 4_000_000)
-    expect(() => checkFolder(dataDir, purpose)).toThrow(
+    expect(() => checkDataDirAccess(dataDir, purpose)).toThrow(
       expect.objectContaining({ code: 'store.other_account' }),
     )
   },
@@ -170,7 +170,7 @@ test('what else lies in the folder is not looked at', () => {
   writeFileSync(join(dataDir, 'output/notes.txt'), '')
   mkdirSync(join(dataDir, 'db.mark.bak'))
   const seen: string[] = []
-  checkFolder(dataDir, { command: 'up' }, { uid: 4_000_000, access: (path) => seen.push(path) })
+  checkDataDirAccess(dataDir, { command: 'up' }, { uid: 4_000_000, access: (path) => seen.push(path) })
   expect(seen.filter((path) => /notes|bak/.test(path))).toEqual([])
   expect(readdirSync(dataDir).filter((name) => name.startsWith('.'))).toEqual([])
 })

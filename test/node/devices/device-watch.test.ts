@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { bootMs, LIMITS, nodeId, silentLogger } from '../../../src/base/index.ts'
 import type { Device, DevicePower, DriverSample } from '../../../src/gpu/index.ts'
 import { type DeviceDriver, DeviceWatch } from '../../../src/node/devices/device-watch.ts'
-import { EVERY_DEVICE_OF, withheldFields } from '../../../src/node/devices/withheld-devices.ts'
+import { ALL_DEVICES_PLACEHOLDER, withheldFields } from '../../../src/node/devices/withheld-devices.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import type { ProcessIdentity } from '../../../src/os/linux/processes.ts'
 import type { MetaStore } from '../../../src/store/index.ts'
@@ -276,7 +276,7 @@ describe('a driver that hangs', () => {
     expect(await world.prove()).toEqual({ isTerminated: false, tookMs: 0 })
     expect(await world.prove()).toEqual({ isTerminated: false, tookMs: 0 })
     expect(world.driver.samples).toBe(1)
-    expect(world.withheld).toEqual([{ uuid: EVERY_DEVICE_OF.nvidia, reason: 'gpu_driver_silent' }])
+    expect(world.withheld).toEqual([{ uuid: ALL_DEVICES_PLACEHOLDER.nvidia, reason: 'gpu_driver_silent' }])
     world.watch.start()
     world.driver.shows(ready([4242]))
     await world.time.run(AGAIN_MS)

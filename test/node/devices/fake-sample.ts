@@ -1,5 +1,5 @@
 /** Samples of a driver, as a test needs them. */
-import { deviceWithout } from '../../../src/gpu/driver-sample.ts'
+import { buildDeviceWithoutFacts } from '../../../src/gpu/driver-sample.ts'
 import type { Device, DeviceProcess, DriverSample } from '../../../src/gpu/index.ts'
 
 const MiB = 1024 ** 2
@@ -7,7 +7,7 @@ const MiB = 1024 ** 2
 /** `GPU-0` and so on, with 24 GiB, and no process on them. */
 export function played(index: number, more: Partial<Device> = {}): Device {
   return {
-    ...deviceWithout(index, { missing: 'unsupported', reason: 'not played' }),
+    ...buildDeviceWithoutFacts(index, { missing: 'unsupported', reason: 'not played' }),
     uuid: { value: `GPU-${index}` },
     name: { value: 'NVIDIA GeForce RTX 4090' },
     memory: memory(24_576, 100),

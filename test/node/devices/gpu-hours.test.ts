@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { GpuHours } from '../../../src/node/devices/gpu-hours.ts'
+import { GpuMetricsHistory } from '../../../src/node/devices/gpu-hours.ts'
 import type { Gpu } from '../../../src/node/devices/inventory.ts'
 
 const MINUTE = 60_000
@@ -16,7 +16,7 @@ const sample = (gpuPercent: number | undefined, uuid = 'GPU-1'): Gpu =>
   }) as unknown as Gpu
 
 it('the last hour has a mean for each minute, the newest last, and nothing for minutes without a look', () => {
-  const hours = new GpuHours()
+  const hours = new GpuMetricsHistory()
   hours.observe([sample(10)], 0)
   hours.observe([sample(21)], 5000)
   hours.observe([sample(undefined)], 2 * MINUTE)
@@ -28,7 +28,7 @@ it('the last hour has a mean for each minute, the newest last, and nothing for m
 })
 
 it('a minute is forgotten after an hour, and a device with its last one', () => {
-  const hours = new GpuHours()
+  const hours = new GpuMetricsHistory()
   hours.observe([sample(10), sample(50, 'GPU-2')], 0)
   hours.observe([sample(20)], 59 * MINUTE)
   expect(hours.of('GPU-1', 59 * MINUTE)?.gpuPercent[0]).toBe(10)

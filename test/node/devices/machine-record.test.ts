@@ -1,7 +1,7 @@
 /** What a node tells the others about its machine. */
 import { describe, expect, it } from 'vitest'
 import { configFor } from '../../../simulations/scenarios/parts.ts'
-import { conform, encode, LIMITS, unixMs } from '../../../src/base/index.ts'
+import { encode, LIMITS, unixMs, validateDecoded } from '../../../src/base/index.ts'
 import type { DriverSample, SystemGpu } from '../../../src/gpu/index.ts'
 import { type NodeRecord, nodeRecordSchema } from '../../../src/membership/node-record.ts'
 import type { NodeConfig } from '../../../src/node/config/index.ts'
@@ -142,7 +142,7 @@ describe('the record of a machine', () => {
           nvlinkGroup: 1,
         }),
       )
-      const record = conform(
+      const record = validateDecoded(
         nodeRecordSchema,
         {
           id: 'workstation',

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { seenBefore } from '../../../src/node/events/event-log.ts'
+import { createLastSeenLookup } from '../../../src/node/events/event-log.ts'
 
 test('the events of earlier runs tell when a machine was last there', () => {
   const events = [
@@ -10,7 +10,7 @@ test('the events of earlier runs tell when a machine was last there', () => {
     ['node:started', 'desk'],
     ['member:alive', 'attic'],
   ].map(([type, node], atUnixMs) => ({ type, node, atUnixMs }))
-  expect(['laptop', 'nas', 'box'].map(seenBefore({ query: () => events as never }))).toEqual([
+  expect(['laptop', 'nas', 'box'].map(createLastSeenLookup({ query: () => events as never }))).toEqual([
     2,
     3,
     undefined,

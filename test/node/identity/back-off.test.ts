@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CodedError, LIMITS, Random } from '../../../src/base/index.ts'
-import { laterDetails, retryAfterOf, withBackOff } from '../../../src/node/identity/back-off.ts'
+import { parseRetryAfterDetails, retryAfterOf, withBackOff } from '../../../src/node/identity/back-off.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
 const busy = (retryAfterMs: number): CodedError => new CodedError('authority.no_leader', { retryAfterMs })
@@ -81,7 +81,7 @@ test('only status 429 and 503 promise an answer later; Retry-After has seconds o
     retryAfterOf(
       new CodedError(
         'enrol.rate_limited',
-        laterDetails({ statusCode: status, headers: { 'retry-after': header } }, now),
+        parseRetryAfterDetails({ statusCode: status, headers: { 'retry-after': header } }, now),
       ),
     )
   expect(asked(429, '7')).toBe(7000)

@@ -4,7 +4,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { describe, expect, it } from 'vitest'
 import { CodedError, LIMITS, nodeId } from '../../../src/base/index.ts'
 import {
-  endOfCredential,
+  credentialExpiryOf,
   issueCredential,
   SigningKey,
   verifyCredential,
@@ -89,8 +89,8 @@ describe('credential', () => {
     const fields = { peerId, nodeId: nodeId('box'), roles: ['worker' as const], nowUnixMs: NOW, forMs: 1000 }
     const own = issueCredential(host, fields)
     expect(verify(NOW, own)).toMatchObject({ issuer: host.peerId, notAfterUnixMs: NOW + 1000 })
-    expect(endOfCredential(verify(NOW, own))).toBe(NOW + 1000)
-    expect(endOfCredential(verify())).toBeUndefined()
+    expect(credentialExpiryOf(verify(NOW, own))).toBe(NOW + 1000)
+    expect(credentialExpiryOf(verify())).toBeUndefined()
     const posing = issueCredential({ ...host, key: SigningKey.generate() }, fields)
     expect(reasonOf(() => verify(NOW, posing))).toContain(`it was not signed with the key of ${host.peerId}`)
     const signature = rootKey.sign('credential', own.statement)

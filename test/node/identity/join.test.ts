@@ -11,7 +11,7 @@ import {
   initScope,
   joinScope,
   loadIdentity,
-  type Prepare,
+  type PrepareStores,
 } from '../../../src/node/identity/index.ts'
 import { tryEachUrl } from '../../../src/node/identity/join-scope.ts'
 import { LogCapture } from '../../http/support/fixtures.ts'
@@ -28,7 +28,7 @@ import {
 } from './fixtures.ts'
 
 const DEAD = 'http://127.0.0.1:1'
-const prepare: Prepare = async () => undefined
+const prepare: PrepareStores = async () => undefined
 const facades: Facade[] = []
 const servers: Server[] = []
 afterEach(async () => {

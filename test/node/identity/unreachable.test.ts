@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { freePort } from '../../../src/net/index.ts'
+import { findFreePort } from '../../../src/net/index.ts'
 import { joinScope } from '../../../src/node/identity/index.ts'
 import { TestMesh, temporaryFolder } from './fixtures.ts'
 
 test('join: an address at which nothing listens is told in words', async () => {
-  const url = `http://127.0.0.1:${await freePort()}`
+  const url = `http://127.0.0.1:${await findFreePort()}`
   const mesh = new TestMesh()
   const dataDir = await temporaryFolder()
   const joined = joinScope({

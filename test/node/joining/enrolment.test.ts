@@ -20,7 +20,7 @@ import { scopeIdOfRoot } from '../../../src/node/identity/scope.ts'
 import { peerIdOfPublicKey } from '../../../src/node/identity/signing-key.ts'
 import { Enrolment } from '../../../src/node/joining/enrolment.ts'
 import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
-import { rosterFacts } from '../../../src/node/open-node.ts'
+import { verifyRosterEntry } from '../../../src/node/open-node.ts'
 import { TestClock } from '../identity/fixtures.ts'
 
 const MINUTE = 60_000
@@ -104,7 +104,7 @@ class Mesh {
   private addHost(identity: Identity, roster: readonly RosterEntry[]): Host {
     const { machine, clock } = this
     const registry = new MemberRegistry({
-      verify: (entry) => rosterFacts(identity, entry),
+      verify: (entry) => verifyRosterEntry(identity, entry),
       save: () => Promise.resolve(),
       logger: silentLogger,
     })
@@ -146,7 +146,7 @@ test('a machine that never had a vote or the root key admits another one, and ev
   const all = ['desk', 'nas', 'box'].map((name) => [name, 'admin'])
   expect([mesh.desk, nas, box].map(rolesAt)).toEqual([all, all, all])
   expect(
-    rosterFacts(box.identity, mesh.machine.rosterEntry(box.identity.peerId) as RosterEntry),
+    verifyRosterEntry(box.identity, mesh.machine.rosterEntry(box.identity.peerId) as RosterEntry),
   ).toMatchObject({ issuer: nas.identity.peerId, endUnixMs: undefined })
 })
 

@@ -12,10 +12,10 @@ import { z } from 'zod'
 import { LIMITS, type UnixMs, unixMs } from '../../../src/base/index.ts'
 import { ROUTES } from '../../../src/contract/index.ts'
 import { createFacade, type Facade } from '../../../src/http/index.ts'
-import { inviteForWords } from '../../../src/node/joining/invite-for-words.ts'
+import { exchangeWordsForInvite } from '../../../src/node/joining/invite-for-words.ts'
 import { ShownInvite } from '../../../src/node/joining/shown-invite.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
-import { readWords, TypedWords } from '../../../src/words/index.ts'
+import { readWords, WordExchangeInitiator } from '../../../src/words/index.ts'
 import { ANSWER, LogCapture, TestClock } from '../../http/support/fixtures.ts'
 
 const INVITE = 'populi9.an-invite-of-any-form'
@@ -57,7 +57,7 @@ async function desk(urls = ['http://192.168.1.4:9847', 'http://127.0.0.1:9847'])
   const at = new URL(facade.urls()[0] ?? '').host
   const show = (isNew: boolean, text = INVITE) => shown.show({ invite: text, isNew })
   /** What a machine gets that has these words. */
-  const typed = (words = '') => inviteForWords({ dataDir, words, at })
+  const typed = (words = '') => exchangeWordsForInvite({ dataDir, words, at })
   const post = async (route: { path: string }, body: unknown) => {
     const answer = await fetch(`http://${at}${route.path}`, {
       method: 'POST',
@@ -115,7 +115,7 @@ test('a neighbour who guesses: the words are void, a terminal gets new ones, and
 test('a neighbour who repeats what he has heard gets what he has heard, and no other exchange', async () => {
   const { show, post, shown } = await desk()
   const { words = '' } = await show(true)
-  const one = new TypedWords(readWords(words), {
+  const one = new WordExchangeInitiator(readWords(words), {
     session: new Uint8Array(16).fill(1),
     scalar: new Uint8Array(32).fill(2),
   })
@@ -171,13 +171,13 @@ test('a node has words for its newest invite, and none where no other machine re
 })
 
 test('an address that is none is refused, and a machine that does not answer is named', async () => {
-  await expect(inviteForWords({ dataDir, words: WRONG, at: 'not an address' })).rejects.toEqual(
+  await expect(exchangeWordsForInvite({ dataDir, words: WRONG, at: 'not an address' })).rejects.toEqual(
     code('input.invalid'),
   )
   const silent = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
   await once(silent, 'listening')
   const at = `127.0.0.1:${Object(silent.address()).port}`
-  await expect(inviteForWords({ dataDir, words: WRONG, at })).rejects.toThrow(
+  await expect(exchangeWordsForInvite({ dataDir, words: WRONG, at })).rejects.toThrow(
     `no machine that shows three words answered at http://${at}`,
   )
   silent.close()

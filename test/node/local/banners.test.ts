@@ -2,14 +2,14 @@ import { describe, expect, it } from 'vitest'
 import { nodeId, unixMs } from '../../../src/base/index.ts'
 import type { MeshMachineView } from '../../../src/features/overview/spec.ts'
 import type { StatusView } from '../../../src/node/control/index.ts'
-import { bannersOf } from '../../../src/node/local/banners.ts'
+import { listProblemBanners } from '../../../src/node/local/banners.ts'
 import { STATUS } from '../control/fake-control.ts'
 import { busyGpu, machine } from '../control/fake-overview.ts'
 
 const NOW = 1_000_000
 
 const codes = (machines: readonly MeshMachineView[], status: Partial<StatusView> = {}, givenUnixMs = 0) =>
-  bannersOf({
+  listProblemBanners({
     now: NOW,
     status: { ...STATUS, ...status },
     machines,
@@ -72,7 +72,7 @@ it('an order that was given just now is on its way', () => {
 
 it('a missing leader and the warnings of `populi status` come first, in the same words', () => {
   const authority = { ...STATUS.authority, leader: undefined, voters: [nodeId('attic')] }
-  const found = bannersOf({
+  const found = listProblemBanners({
     now: NOW,
     status: { authority, warnings: ['nas has lost its log'] },
     orders: [],
@@ -87,7 +87,7 @@ it('a missing leader and the warnings of `populi status` come first, in the same
 it('a leader that is missing because most voters are away names them', () => {
   const authority = { ...STATUS.authority, leader: undefined, voters: [nodeId('attic'), nodeId('nas')] }
   const machines = [machine('attic'), machine('nas', { status: 'dead' })]
-  const [found] = bannersOf({
+  const [found] = listProblemBanners({
     now: NOW,
     status: { authority },
     machines,

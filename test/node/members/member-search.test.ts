@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../src/base/index.ts'
 import type { TailnetMachine } from '../../../src/net/tailscale/index.ts'
-import { matchMachines } from '../../../src/node/members/member-search.ts'
+import { matchTailnetMachines } from '../../../src/node/members/member-search.ts'
 
 const machine = (hostName: string, host: number, more: Partial<TailnetMachine> = {}): TailnetMachine => ({
   hostName,
@@ -30,6 +30,6 @@ test.each<[string, TailnetMachine[], { hostname?: string; hosts?: string[] }, nu
   ],
 ])('desk is found in the tailnet by %s', (_, peers, told, expected) => {
   const tailnet = { state: 'Running', self: machine('laptop', 1), peers }
-  const found = matchMachines(tailnet, { name: nodeId('desk'), hostname: '', hosts: [], ...told })
+  const found = matchTailnetMachines(tailnet, { name: nodeId('desk'), hostname: '', hosts: [], ...told })
   expect(found.flatMap(({ addresses }) => addresses)).toEqual(expected.map((host) => `100.64.0.${host}`))
 })

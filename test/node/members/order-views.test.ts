@@ -1,7 +1,12 @@
 import { expect, test } from 'vitest'
 import { type NodeId, unixMs } from '../../../src/base/index.ts'
 import { type NodeRecord, OrderTable } from '../../../src/membership/index.ts'
-import { newOrder, nodeOrdersView, orderView, ownOrderFields } from '../../../src/node/members/order-views.ts'
+import {
+  buildOrderFromRequest,
+  nodeOrdersView,
+  orderView,
+  ownOrderFields,
+} from '../../../src/node/members/order-views.ts'
 import { A, B, NOW, order } from '../../membership/order-support.ts'
 
 const RECORD: NodeRecord = { id: 'attic', capabilities: {}, version: '0', last_seen_unix_ms: 0 }
@@ -32,9 +37,13 @@ test('a retired node is quarantined to clients that know no better', () => {
 })
 
 test('spans count from the clock of the node that gives the order', () => {
-  const asked = newOrder(B, { ...REQUEST, until: { inMs: 1000 }, drainMs: 500 }, NOW)
+  const asked = buildOrderFromRequest(B, { ...REQUEST, until: { inMs: 1000 }, drainMs: 500 }, NOW)
   expect(asked).toMatchObject({ subject: B, untilUnixMs: NOW + 1000, drainDeadlineUnixMs: NOW + 500 })
-  const dated = newOrder(B, { ...REQUEST, until: { atUnixMs: NOW + 9 }, drainMs: undefined }, NOW)
+  const dated = buildOrderFromRequest(
+    B,
+    { ...REQUEST, until: { atUnixMs: NOW + 9 }, drainMs: undefined },
+    NOW,
+  )
   expect(dated).toMatchObject({ untilUnixMs: NOW + 9, drainDeadlineUnixMs: undefined })
 })
 

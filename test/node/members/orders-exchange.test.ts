@@ -12,7 +12,7 @@ import {
   unixMs,
 } from '../../../src/base/index.ts'
 import { OrderTable, readOrder, type SignedOrder } from '../../../src/membership/index.ts'
-import { LegacySubjects } from '../../../src/node/members/legacy-subjects.ts'
+import { LegacyOrderSubjects } from '../../../src/node/members/legacy-subjects.ts'
 import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { OrdersDriver } from '../../../src/node/members/orders-driver.ts'
 import { OrdersExchange } from '../../../src/node/members/orders-exchange.ts'
@@ -138,7 +138,7 @@ describe('roster and orders on their way at the same time', () => {
         logger: silentLogger,
         events: { record: () => undefined },
         saved: [],
-        legacy: new LegacySubjects(
+        legacy: new LegacyOrderSubjects(
           new AuthorityStateMachine({ appliedIndex: logIndex(0), records: new Map() }),
         ),
         save: async (all) => {

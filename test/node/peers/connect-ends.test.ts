@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream'
 import { expect, test } from 'vitest'
 import { KiB, LIMITS } from '../../../src/base/index.ts'
-import { join } from '../../../src/node/peers/connect-ends.ts'
+import { spliceConnections } from '../../../src/node/peers/connect-ends.ts'
 
 const turn = (): Promise<void> => new Promise(setImmediate)
 
@@ -17,7 +17,7 @@ function joined() {
       else done()
     },
   })
-  join(from, to)
+  spliceConnections(from, to)
   const arrive = async (count: number, bytes: number): Promise<void> => {
     for (let at = 0; at < count; at += 1) from.push(Buffer.alloc(bytes))
     await turn()

@@ -4,7 +4,7 @@
  */
 import { afterEach, describe, expect, it } from 'vitest'
 import { unixMs } from '../../../src/base/index.ts'
-import { newOrder } from '../../../src/node/members/order-views.ts'
+import { buildOrderFromRequest } from '../../../src/node/members/order-views.ts'
 import { TaskScene } from '../support/task-scene.ts'
 
 const HOUR_MS = 3_600_000
@@ -41,7 +41,7 @@ describe.each([2 * HOUR_MS, -2 * HOUR_MS])('3 nodes: the clock of the worker is 
         drainMs: 5000,
       } as const
       const { orders, wallClocks } = mesh.get(issuer).node
-      await orders.give(newOrder(peer, request, wallClocks.nowAt(undefined)))
+      await orders.give(buildOrderFromRequest(peer, request, wallClocks.nowAt(undefined)))
       await mesh.time.run(15_000)
       const isHeld = () =>
         mesh.nodes.map(({ node: at }) => at.orders.adminState(peer).maintenance !== undefined)

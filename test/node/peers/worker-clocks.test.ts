@@ -10,7 +10,7 @@ import {
   taskId,
 } from '../../../src/base/index.ts'
 import { WorkerClocks } from '../../../src/node/peers/worker-clocks.ts'
-import { LeaseReturns } from '../../../src/node/submitter/lease-returns.ts'
+import { LeaseReleaseBatcher } from '../../../src/node/submitter/lease-returns.ts'
 import type { SubmitterContext } from '../../../src/node/submitter/submitter-context.ts'
 import { TaskLease } from '../../../src/node/submitter/task-lease.ts'
 import { clockReadingSchema, type SubmitterEvent } from '../../../src/task/index.ts'
@@ -85,7 +85,7 @@ describe('a lease for a task', () => {
         await new Promise<void>((resolve) => time.after(500, resolve))
         return { answer: { id: 9 } }
       }
-      const returns = new LeaseReturns(time)
+      const returns = new LeaseReleaseBatcher(time)
       const events = { counts: { leaseGrant: { observe: () => undefined } } }
       const context = {
         authority: { execute },

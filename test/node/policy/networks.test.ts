@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { type ConfigFlags, loadConfig } from '../../../src/node/config/index.ts'
-import { Networks } from '../../../src/node/policy/networks.ts'
+import { AllowedNetworks } from '../../../src/node/policy/networks.ts'
 
 function desk(toml: string, flags: ConfigFlags = {}, env: Record<string, string> = {}) {
   const dataDir = mkdtempSync(join(tmpdir(), 'populi-networks-'))
@@ -14,7 +14,7 @@ function desk(toml: string, flags: ConfigFlags = {}, env: Record<string, string>
   const config = readConfig()
   const registry = { names: () => ['laptop', 'desk', 'nas'] }
   const identity = { nodeId: 'laptop' }
-  const networks = new Networks({
+  const networks = new AllowedNetworks({
     dataDir,
     config,
     readConfig,

@@ -11,7 +11,7 @@ import type { ServedPaths } from '../../../src/features/files/node/served-paths.
 import type { FilesClient } from '../../../src/features/files/process/index.ts'
 import { ControlServer } from '../../../src/node/control/control-server.ts'
 import { controlSocketPath } from '../../../src/node/control/index.ts'
-import { ANSWERS, HEADER_CHARS, StreamRouter } from '../../../src/node/peers/stream-router.ts'
+import { HEADER_CHARS, STREAM_STATUS, StreamRouter } from '../../../src/node/peers/stream-router.ts'
 import { Rights } from '../../../src/node/roles/rights.ts'
 import { ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
 import { listening } from '../../http/support/client.ts'
@@ -133,7 +133,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
     const router = new StreamRouter(streams, rightsOf(role))
     const kinds = (await declarations()).streams
     for (const kind of kinds)
-      router.handle(kind, (_, stream) => void stream.write(Buffer.of(ANSWERS.connected)))
+      router.handle(kind, (_, stream) => void stream.write(Buffer.of(STREAM_STATUS.connected)))
     const opened: string[] = []
     for (const { name, header = 'x'.repeat(HEADER_CHARS) } of kinds) {
       const answer = await new Promise((resolve) => {
@@ -141,7 +141,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
         accept(A, stream)
         stream.push(header)
       })
-      if (answer === ANSWERS.connected) opened.push(name)
+      if (answer === STREAM_STATUS.connected) opened.push(name)
     }
     expect(opened).toEqual(allowed('stream', role))
   })

@@ -1,7 +1,7 @@
 /** A mesh of machines with several roles: each can do its own work, and has no part in the rest. */
 import { afterEach, expect, it } from 'vitest'
 import type { Identity } from '../../../src/node/identity/index.ts'
-import { Expelling } from '../../../src/node/mesh/expelling.ts'
+import { ExpulsionCommands } from '../../../src/node/mesh/expelling.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { shortPeer } from '../../../src/node/worker/reservations.ts'
 import { peerOf, TEST_CONFIG, VirtualMesh } from '../support/virtual-mesh.ts'
@@ -113,7 +113,7 @@ it('a worker hears and obeys admin orders, gives none, and can leave', async () 
   })
   const identity = { peerId: peerOf('box') } as Identity
   const parts = { node, registry, identity, clock: time, scheduler: time, config: TEST_CONFIG }
-  void new Expelling(parts).expel({ nodes: ['box'] })
+  void new ExpulsionCommands(parts).expel({ nodes: ['box'] })
   await mesh.time.until('the others know it', () =>
     ['desk', 'shed'].every((name) => mesh.get(name).node.orders.isOut(peerOf('box'))),
   )

@@ -1,7 +1,7 @@
 /** Retries, dependencies and arrays, with three voters. Tasks are submitted at `a`. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LIMITS, taskId, unixMs } from '../../../src/base/index.ts'
-import { repeatedTask } from '../../../src/node/submitter/repeated-task.ts'
+import { buildRetryRequest } from '../../../src/node/submitter/repeated-task.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { memberId } from '../../../src/task/index.ts'
 import { type Options, printed, TaskScene } from '../support/task-scene.ts'
@@ -75,17 +75,17 @@ describe('populi retry', () => {
   it('repeats a single task with its options, and with --failed only one that did not complete', async () => {
     const options = { on: 'b', timeoutMs: 5000, env: { SEED: '7' } }
     const failed = await scene.finish(submit('fail 10', { ...options, deadlineUnixMs: inMs(9000) }))
-    const request = repeatedTask(failed, { onlyFailed: true })
+    const request = buildRetryRequest(failed, { onlyFailed: true })
     expect(request).toMatchObject({ ...options, argv: ['fail', '10'], array: undefined })
     expect(request.deadlineUnixMs).toBeUndefined()
     const completed = await scene.finish(submit('sleep 1'))
-    expect(() => repeatedTask(completed, { onlyFailed: true })).toThrow('it has completed')
-    expect(repeatedTask(completed, { onlyFailed: false }).argv).toEqual(['sleep', '1'])
+    expect(() => buildRetryRequest(completed, { onlyFailed: true })).toThrow('it has completed')
+    expect(buildRetryRequest(completed, { onlyFailed: false }).argv).toEqual(['sleep', '1'])
   })
 
   it('refuses a task that would not do the same again', async () => {
     const record = await scene.finish(submit('fail 10'))
-    const again = (change: object) => () => repeatedTask({ ...record, ...change }, { onlyFailed: false })
+    const again = (change: object) => () => buildRetryRequest({ ...record, ...change }, { onlyFailed: false })
     const having = (field: object) => ({ work: { command: { argv: ['x'], env: {}, ...field } } })
     expect(again({ inputRead: 1 })).toThrow('standard input')
     expect(again({ schedule: { name: 'photos' } })).toThrow('populi schedule run photos')
@@ -175,7 +175,7 @@ describe('--array', () => {
   it('is repeated after its end, with the members that never began and without its dependency', async () => {
     const earlier = submit('fail 100')
     const one = submit('sleep 1', { ...array(5, 2), retries: 3, after: [endOf(earlier)] })
-    const again = ({ task }: typeof one) => repeatedTask(task.record, { onlyFailed: true })
+    const again = ({ task }: typeof one) => buildRetryRequest(task.record, { onlyFailed: true })
     expect(() => again(one)).toThrow('has not ended')
     await scene.finish(one)
     expect(again(one)).toMatchObject({ ...array(5, 2), retries: 3 })

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { LeaseReturns } from '../../../src/node/submitter/lease-returns.ts'
+import { LeaseReleaseBatcher } from '../../../src/node/submitter/lease-returns.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
 test('leases that nobody waits for go back together, within some milliseconds, or when the node stops', async () => {
   const time = new VirtualTime()
-  const returns = new LeaseReturns(time)
+  const returns = new LeaseReleaseBatcher(time)
   const released: (readonly [number, number])[] = []
   const add = (lease: number): void => returns.add(() => released.push([lease, time.now()]))
   const begin = time.now()

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../src/base/index.ts'
-import { dependenceOf } from '../../../src/node/submitter/task-dependence.ts'
+import { describeSubmitterDependence } from '../../../src/node/submitter/task-dependence.ts'
 import { newAttempt } from '../../../src/task/task-record.ts'
 import { HOME, newRecord, OTHER, WORKER } from '../../task/support.ts'
 
@@ -15,12 +15,12 @@ test.each([
   ['it has ended', newRecord({ state: 'completed' }), [HOME], undefined],
 ] as const)('a detached task needs the node that it was given to: %s', (_, record, voters, expected) => {
   const facts = { voters: { all: voters, there: voters }, willBeBound: false }
-  expect(dependenceOf(record, HOME, facts, 1).needsThisNode).toBe(expected)
+  expect(describeSubmitterDependence(record, HOME, facts, 1).needsThisNode).toBe(expected)
 })
 
 test('3 voters of which one is off: a task under a lease needs the vote of its submitter, and a bound one does not', () => {
   const facts = { voters: { all: [HOME, WORKER, OTHER], there: [HOME, WORKER] }, willBeBound: false }
   const attempt = { ...newAttempt(WORKER, 'x' as NodeId, 0), bound: 'named_node' } as const
-  expect(dependenceOf(at(WORKER), HOME, facts, 1).needsThisNode).toBe('only_voter')
-  expect(dependenceOf(newRecord({ state: 'running', attempt }), HOME, facts, 1)).toEqual({})
+  expect(describeSubmitterDependence(at(WORKER), HOME, facts, 1).needsThisNode).toBe('only_voter')
+  expect(describeSubmitterDependence(newRecord({ state: 'running', attempt }), HOME, facts, 1)).toEqual({})
 })

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { answerOf } from '../../../src/features/schedules/node/run-host.ts'
+import { buildHostRunResponse } from '../../../src/features/schedules/node/run-host.ts'
 import { taskView } from '../../../src/node/submitter/task-views.ts'
 import { endedBy, exited, L1, result, SubmitterScript, WORKER } from '../../task/support.ts'
 
@@ -16,5 +16,5 @@ test.each([
 
   const { record } = script.task
   expect(taskView(record)).toMatchObject({ state, endedUnixMs: script.now - NIGHT_MS })
-  expect(answerOf(record)).toMatchObject({ result: { tookMs: 5000 } })
+  expect(buildHostRunResponse(record)).toMatchObject({ result: { tookMs: 5000 } })
 })

@@ -1,6 +1,6 @@
 import type { ExpulsionView } from '../../../src/node/control/views/expulsion-view.ts'
 import type { Identity } from '../../../src/node/identity/index.ts'
-import { Expelling } from '../../../src/node/mesh/expelling.ts'
+import { ExpulsionCommands } from '../../../src/node/mesh/expelling.ts'
 import { TEST_CONFIG, type VirtualMesh } from './virtual-mesh.ts'
 
 /** Waits in virtual time for what a node does. @throws its error */
@@ -19,10 +19,17 @@ export async function done<Value>(mesh: VirtualMesh, work: Promise<Value>): Prom
   return outcome.value
 }
 
-export function expellingAt(mesh: VirtualMesh, name: string): Expelling {
+export function expellingAt(mesh: VirtualMesh, name: string): ExpulsionCommands {
   const { node, registry, peer, time } = mesh.get(name)
   const identity = { peerId: peer } as Identity
-  return new Expelling({ node, registry, identity, clock: time, scheduler: time, config: TEST_CONFIG })
+  return new ExpulsionCommands({
+    node,
+    registry,
+    identity,
+    clock: time,
+    scheduler: time,
+    config: TEST_CONFIG,
+  })
 }
 
 /** Types `populi expel` on the machine `at`. */

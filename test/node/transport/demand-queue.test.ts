@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { LIMITS, type PeerId } from '../../../src/base/index.ts'
-import { DemandQueue } from '../../../src/node/transport/demand-queue.ts'
-import { groupOf } from '../../../src/node/transport/link-wishes.ts'
+import { DialOnDemandQueue } from '../../../src/node/transport/demand-queue.ts'
+import { listRequiredRaftPeers } from '../../../src/node/transport/link-wishes.ts'
 import type { PeerEvent, SendResult, Transport } from '../../../src/node/transport/ports.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
@@ -19,7 +19,7 @@ function queue() {
     },
     onPeer: (handler: (event: PeerEvent) => void) => handlers.push(handler),
   } as unknown as Transport
-  const demand = new DemandQueue(transport, time, 'task')
+  const demand = new DialOnDemandQueue(transport, time, 'task')
   const connect = (): void => {
     line.answer = 'queued'
     for (const handler of handlers) handler({ type: 'connected', peer: PEER })
@@ -92,11 +92,13 @@ describe('whom the authority needs connections to', () => {
     ['a learner: the leader', 'follower', c, a, [a]],
     ['a learner without a leader: nobody', 'follower', c, undefined, []],
   ] as const)('%s', (_, role, self, leader, expected) => {
-    expect([...groupOf({ role, self, leader, configuration })]).toEqual(expected)
+    expect([...listRequiredRaftPeers({ role, self, leader, configuration })]).toEqual(expected)
   })
 
   it('in a joint change the voters of both sides', () => {
     const joint = { voters: [a, b], votersOutgoing: [c], learners: [], leave: 'auto' } as const
-    expect([...groupOf({ role: 'follower', self: c, leader: a, configuration: joint })]).toEqual([a, b, c])
+    expect([
+      ...listRequiredRaftPeers({ role: 'follower', self: c, leader: a, configuration: joint }),
+    ]).toEqual([a, b, c])
   })
 })

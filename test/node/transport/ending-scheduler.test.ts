@@ -1,10 +1,10 @@
 import { expect, it, vi } from 'vitest'
-import { EndingScheduler } from '../../../src/node/transport/ending-scheduler.ts'
+import { CancellableScheduler } from '../../../src/node/transport/ending-scheduler.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 
 it('after the end no timer is left, and none begins', () => {
   vi.useFakeTimers()
-  const scheduler = new EndingScheduler(new SystemScheduler())
+  const scheduler = new CancellableScheduler(new SystemScheduler())
   const called: string[] = []
   scheduler.every(100, () => called.push('every'))
   scheduler.after(150, () => called.push('after'))

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
 import { MaskedOutput } from '../../../src/node/worker/masked-output.ts'
 import { OutputWindow } from '../../../src/node/worker/output-window.ts'
-import { patternsOf, SecretMask } from '../../../src/node/worker/secret-mask.ts'
+import { buildSecretPatterns, SecretMask } from '../../../src/node/worker/secret-mask.ts'
 import type { Outcome } from '../../../src/task/index.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
@@ -17,7 +17,7 @@ function masking(secrets: Record<string, string> = { HF_TOKEN: TOKEN }) {
   const window = new OutputWindow(({ stream, chunk }) => {
     seen[stream] += Buffer.from(chunk).toString()
   }, time)
-  const output = new MaskedOutput(window, patternsOf(Object.entries(secrets)), time)
+  const output = new MaskedOutput(window, buildSecretPatterns(Object.entries(secrets)), time)
   const print = (text: string, stream: keyof typeof seen = 'stdout') => output.take(stream, Buffer.from(text))
   return { time, seen, output, print }
 }
@@ -33,7 +33,7 @@ test('however the output is cut into chunks, exactly the bytes of the values are
       for (const value of values)
         for (let at = 0; at < whole.length; at++)
           if (whole.startsWith(value, at)) expected.fill('*', at, at + value.length)
-      const mask = new SecretMask(patternsOf(values.map((value) => ['A', value])))
+      const mask = new SecretMask(buildSecretPatterns(values.map((value) => ['A', value])))
       const passed = [...chunks, ...values.join('')].map((chunk) => mask.take(Buffer.from(chunk)))
       expect(Buffer.concat([...passed, mask.release()]).toString()).toBe(expected.toString())
     }),

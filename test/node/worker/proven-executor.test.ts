@@ -20,7 +20,7 @@ import { DriverClient } from '../../../src/gpu/index.ts'
 import { DeviceWatch } from '../../../src/node/devices/device-watch.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
-import { ProvenExecutor } from '../../../src/node/worker/proven-executor.ts'
+import { GpuReleaseExecutor } from '../../../src/node/worker/proven-executor.ts'
 import { readProcess } from '../../../src/os/linux/processes.ts'
 import { compiler, DEVICES, FakeDriver } from '../../gpu/fake-nvml/fake-driver.ts'
 
@@ -70,7 +70,7 @@ async function world(fake = FakeDriver.build()): Promise<World> {
   watch.start()
   await guardian.start()
   await seen(() => fake.callsOf(LIST) >= DEVICES.length)
-  const executor = new ProvenExecutor(guardian, watch, PROOF_MS)
+  const executor = new GpuReleaseExecutor(guardian, watch, PROOF_MS)
   const runOnDevice = async (script: string) => {
     const argv = ['sh', '-c', script] as const
     const executionId = `test-${process.pid}` as ExecutionId

@@ -6,7 +6,7 @@
  * rates. `Checker` checks safety all the time; `heal` then requires progress.
  */
 import { type PeerId, present, Random } from '../../../src/base/index.ts'
-import { members } from '../../../src/raft/configuration.ts'
+import { votersAndLearners } from '../../../src/raft/configuration.ts'
 import {
   type Entry,
   RAFT_DEFAULTS,
@@ -311,7 +311,7 @@ export class Simulation {
     const { configuration, configurationIndex, commitIndex, appliedInTerm, appliedIndex, term } =
       leader.core.status
     if (!appliedInTerm || configurationIndex > appliedIndex || commitIndex === 0) return
-    const stays = members(configuration)
+    const stays = votersAndLearners(configuration)
     const machine = this.machines.find(({ id, core }) => !stays.has(id) && core.status.lastIndex > 0)
     // The leader must still lead, so its quorum has to confirm it.
     if (machine === undefined || leader !== this.leader()) return

@@ -2,11 +2,11 @@ import { LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
-import { nameOfTask, unaskedText } from '../listing.ts'
+import { formatUnaskedNodes, nameOfTask } from '../listing.ts'
 import { ANYWHERE_CALLS, isWholeId } from '../spec.ts'
 
 /** Ignores the error from an older node (not restarted since an update), which supports only full task ids. */
-export function unlessOlderNode(thrown: unknown): undefined {
+export function ignoreUnknownCallError(thrown: unknown): undefined {
   if (toCodedError(thrown).code !== 'wire.unknown_type') throw thrown
   return undefined
 }
@@ -14,13 +14,15 @@ export function unlessOlderNode(thrown: unknown): undefined {
 /** @returns `undefined` if `typed` must be treated as a full task id. */
 export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined> {
   if (isWholeId(typed) || typed === '') return undefined
-  const found = await cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends }).catch(unlessOlderNode)
+  const found = await cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends }).catch(ignoreUnknownCallError)
   if (found === undefined) return undefined
   const { task, unasked } = found
   const isChoice = !task.taskId.startsWith(typed)
   if (isChoice && !cli.json && cli.io.stderr.isTerminal) {
     const name = typed === 'last' ? ` (${nameOfTask(task)})` : ''
-    await cli.say(`populi: ${printable(`${typed} is task ${task.taskId}${name}${unaskedText(unasked)}`)}\n`)
+    await cli.say(
+      `populi: ${printable(`${typed} is task ${task.taskId}${name}${formatUnaskedNodes(unasked)}`)}\n`,
+    )
   }
   return task.taskId
 }

@@ -3,17 +3,17 @@ import { commandLine, LIMITS, unixMs } from '../../../base/index.ts'
 import {
   addCommand,
   type Cli,
+  checkNodeSupportsOptions,
   choiceOption,
   numberOption,
-  refuseOlderNode,
-  repeated,
+  repeatableOption,
   sinceOption,
 } from '../../../cli/index.ts'
 import {
   ago,
-  awayText,
   type Column,
-  outcome,
+  formatTaskOutcome,
+  formatUnreachableWorker,
   printable,
   renderTable,
   stateColour,
@@ -27,7 +27,7 @@ import {
 } from '../../../node/control/index.ts'
 import { newestFirst, pageOf } from '../listing.ts'
 import { ANYWHERE_CALLS } from '../spec.ts'
-import { unlessOlderNode } from './find-task.ts'
+import { ignoreUnknownCallError } from './find-task.ts'
 
 /** Ended tasks that are listed by default: the list should fit on a screen. */
 const ENDED_LISTED = 20
@@ -72,7 +72,7 @@ export function addTasks(cli: Cli, program: Command): void {
     .option(
       '--state <state>',
       `list only tasks in this state (${TASK_STATES.join(', ')}); can be repeated`,
-      repeated(choiceOption('--state', TASK_STATES)),
+      repeatableOption(choiceOption('--state', TASK_STATES)),
     )
     .option(
       '--since <when>',
@@ -124,7 +124,7 @@ async function queryOf(
   words: readonly string[],
 ): Promise<Omit<TaskQuery, 'limit'>> {
   const { mesh, since, on: node, members, before } = options
-  await refuseOlderNode(cli, { '--mesh': mesh, '--members': members }, '0.3')
+  await checkNodeSupportsOptions(cli, { '--mesh': mesh, '--members': members }, '0.3')
   const array = members === undefined ? undefined : await cli.client.task(await cli.task(members))
   const { createdUnixMs, taskId } =
     before === undefined ? NO_TASK : await cli.client.task(await cli.task(before))
@@ -152,7 +152,7 @@ async function collect(cli: Cli, query: Omit<TaskQuery, 'limit'>, limit: number)
       before: all.next,
       limit: Math.min(limit - all.tasks.length, LIMITS.taskPageMax),
     }
-    const page = (await cli.clientOf(ANYWHERE_CALLS).searchTasks(asked).catch(unlessOlderNode)) ?? {
+    const page = (await cli.clientOf(ANYWHERE_CALLS).searchTasks(asked).catch(ignoreUnknownCallError)) ?? {
       ...pageOf(await cli.client.tasks(), asked),
       unasked: [],
     }
@@ -180,7 +180,7 @@ function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): read
     {
       title: 'OUTCOME',
       shrinks: true,
-      cell: (task) => task.waits ?? awayText(task) ?? outcome(task)?.split('\n')[0],
+      cell: (task) => task.waits ?? formatUnreachableWorker(task) ?? formatTaskOutcome(task)?.split('\n')[0],
     },
     {
       title: 'COMMAND',

@@ -3,14 +3,14 @@
 import { CodedError, type NodeId, type TaskId } from '../../../base/index.ts'
 import type { LogEvent, LogRequest, Report, TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { executionIdOf, type Host, readTaskLog, sleep, type WorkerAttempt } from '../../../node/index.ts'
-import { commandOf, functionOf, isAboutTheTask, type OfferRecord } from '../../../task/index.ts'
-import { bareDetail } from '../listing.ts'
+import { commandOf, functionOf, isTaskEndingCause, type OfferRecord } from '../../../task/index.ts'
+import { buildEmptyTaskDetail } from '../listing.ts'
 
 const POLL_MS = 200
 
 /** The task's final state, if this attempt's outcome determines it. Otherwise the submitter decides what happens next. */
 function finalStateOf({ outcome, shared }: OfferRecord): TaskView['state'] | undefined {
-  if (outcome === undefined || !isAboutTheTask(outcome.cause)) return undefined
+  if (outcome === undefined || !isTaskEndingCause(outcome.cause)) return undefined
   if (outcome.cause === 'cancelled') return 'cancelled'
   if (outcome.cause !== 'exited') return 'failed'
   if (outcome.exitCode === 0) return 'completed'
@@ -19,7 +19,7 @@ function finalStateOf({ outcome, shared }: OfferRecord): TaskView['state'] | und
 
 const REASONS: Readonly<Record<string, string>> = { timeout: 'timed_out', 'spawn-failed': 'cannot_start' }
 
-export class AtWorker {
+export class WorkerTaskCalls {
   private readonly host: Host
 
   constructor(host: Host) {
@@ -79,7 +79,7 @@ export class AtWorker {
     const { record } = attempt.task
     const kept = await attempt.keptOutput()
     return {
-      ...bareDetail(this.view(record)),
+      ...buildEmptyTaskDetail(this.view(record)),
       runs: record.runs,
       starts: record.starts,
       execution: executionIdOf(record),

@@ -12,17 +12,17 @@ import {
   BYTES,
   type Call,
   CORE_CALLS,
-  callOver,
+  callOverStream,
   isAboutTask,
   type LogEvent,
   type LogRequest,
   type Report,
   type TaskView,
 } from '../../../node/control/index.ts'
-import { ControlServer, type Host, sleep, WANTED_MS } from '../../../node/index.ts'
-import { ignoreFailures, type StreamKind } from '../../../node/peers/index.ts'
+import { ControlServer, type Host, KEEP_CONNECTED_MS, sleep } from '../../../node/index.ts'
+import { ignoreStreamErrors, type StreamKind } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import { unaskedText } from '../listing.ts'
+import { formatUnaskedNodes } from '../listing.ts'
 import type { KnownTasks } from './known-tasks.ts'
 import type { MeshTasks } from './mesh-tasks.ts'
 
@@ -39,7 +39,7 @@ const SEARCH_AGAIN_MS = 1000
 const isMoved = ({ code }: CodedError): boolean =>
   /^(net\.|control\.interrupted|node\.stopping|task\.(unknown|not_found|submitter_away))/.test(code)
 
-export class Forwarding {
+export class TaskCallForwarder {
   private readonly host: Host
   private readonly known: KnownTasks
   private readonly mesh: MeshTasks
@@ -80,20 +80,20 @@ export class Forwarding {
   async callAt(peer: PeerId, call: Call, args: unknown[]): Promise<unknown> {
     const { node, network, scheduler } = this.host
     const name = node.rpc.nameOf(peer)
-    network.want(peer, WANTED_MS)
+    network.want(peer, KEEP_CONNECTED_MS)
     const stream = await node.streams
       .open(peer, AbortSignal.timeout(OPEN_TIMEOUT_MS))
       .catch((cause: unknown) => {
         throw new CodedError('net.peer_unreachable', { peer: name }, { cause })
       })
-    ignoreFailures(stream).write(CALL_STREAM.header)
+    ignoreStreamErrors(stream).write(CALL_STREAM.header)
     // Poll the peer's liveness, because a suspended machine does not close its connections.
     const stopChecks = scheduler.every(CHECK_MS, () => {
-      network.want(peer, WANTED_MS)
+      network.want(peer, KEEP_CONNECTED_MS)
       if (node.membership.member(peer)?.status === 'dead') stream.destroy(new Error('out of reach'))
     })
     try {
-      const answer = await callOver(stream, name, call, args)
+      const answer = await callOverStream(stream, name, call, args)
       return isTaskView(answer) ? { ...answer, submitter: answer.submitter ?? (name as NodeId) } : answer
     } finally {
       stopChecks()
@@ -120,7 +120,7 @@ export class Forwarding {
     const { holder, unasked } = await this.mesh.locate(taskId)
     if (holder === undefined) {
       if (unasked.length === 0) throw new CodedError('task.unknown', { taskId })
-      throw new CodedError('task.not_found', { typed: taskId, unasked: unaskedText(unasked) })
+      throw new CodedError('task.not_found', { typed: taskId, unasked: formatUnaskedNodes(unasked) })
     }
     // Calls for terminal tasks are not retried: keystrokes would not be rerouted, so the client must see the interruption.
     if (holder.task.source !== 'note' && holder.task.terminal !== true) onFound?.()

@@ -8,7 +8,15 @@ import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import type { Logger } from '../../../base/index.ts'
 import { type Clock, LIMITS, type TaskId } from '../../../base/index.ts'
 import { type TaskQuery, type TaskView, taskSchema } from '../../../node/control/index.ts'
-import { fits, merged, nameOfTask, type Page, searchTextOf, shortened, wordsOf } from '../listing.ts'
+import {
+  abridgeTaskView,
+  matchesTaskQuery,
+  mergeTaskPages,
+  nameOfTask,
+  type Page,
+  searchTextOf,
+  wordsOf,
+} from '../listing.ts'
 
 /** A key combines the submission time and a serial number, so every index is already in list order. */
 const KEYS_PER_MS = 4096
@@ -80,13 +88,13 @@ export class History {
       const view = database.prepare('SELECT json FROM views WHERE key = ?')
       for (const { key = null } of withKeys(database, sql).iterate(...values)) {
         const { data: task } = taskSchema.safeParse(JSON.parse(String(view.get(key)?.['json'])))
-        if (task === undefined || !fits(task, query)) continue
+        if (task === undefined || !matchesTaskQuery(task, query)) continue
         // Read all tasks of the last millisecond, because keys within one millisecond are not in list order.
         if (tasks.length > query.limit && task.createdUnixMs !== tasks.at(-1)?.createdUnixMs) break
         tasks.push(task)
       }
     })
-    return merged([{ tasks, next: undefined }], query.limit)
+    return mergeTaskPages([{ tasks, next: undefined }], query.limit)
   }
 
   close(): void {
@@ -120,7 +128,7 @@ export class History {
       logger.warn({ err }, 'the history of tasks cannot be used')
       // Closing also rolls back any open transaction.
       this.close()
-      if (DAMAGED.includes(Number((err as { errcode?: number }).errcode) & 0xff)) archiveDataDir(path)
+      if (DAMAGED.includes(Number((err as { errcode?: number }).errcode) & 0xff)) moveDamagedFile(path)
     }
   }
 }
@@ -134,7 +142,7 @@ function withKeys(database: DatabaseSync, sql: string): StatementSync {
 
 const firstKeyAt = (unixMs: number): bigint => BigInt(Math.floor(unixMs)) * BigInt(KEYS_PER_MS)
 
-function archiveDataDir(path: string): void {
+function moveDamagedFile(path: string): void {
   try {
     renameSync(path, `${path}.damaged`)
     for (const suffix of ['-wal', '-shm']) rmSync(path + suffix, { force: true })
@@ -152,7 +160,7 @@ function insert(database: DatabaseSync, tasks: readonly TaskView[]): void {
   const row = database.prepare('INSERT INTO tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?)')
   const view = database.prepare('INSERT INTO views VALUES (?, ?)')
   const words = database.prepare('INSERT INTO words (rowid, text) VALUES (?, ?)')
-  for (const task of tasks.map(shortened)) {
+  for (const task of tasks.map(abridgeTaskView)) {
     const { taskId, createdUnixMs, endedUnixMs = createdUnixMs, state, partOf = null } = task
     remove.run(taskId)
     const { key = null } =

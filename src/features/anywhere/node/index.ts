@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import type { TaskView } from '../../../node/control/index.ts'
-import { causeOf, type Host, noSuchNode, type Parts, taskView } from '../../../node/index.ts'
+import { causeOf, type FeatureParts, type Host, noSuchNode, taskView } from '../../../node/index.ts'
 import { commandOf } from '../../../task/index.ts'
 import type { ANYWHERE_CALLS } from '../spec.ts'
-import { Forwarding } from './forwarding.ts'
+import { TaskCallForwarder } from './forwarding.ts'
 import { History } from './history.ts'
 import { KnownTasks } from './known-tasks.ts'
 import { MeshTasks } from './mesh-tasks.ts'
@@ -13,18 +13,18 @@ import { findTask } from './task-names.ts'
 export { History } from './history.ts'
 
 /** The service that the keeper feature uses. */
-export interface Anywhere {
+export interface TaskLookupService {
   readonly history: Pick<History, 'add' | 'get'>
-  readonly forwarding: Pick<Forwarding, 'forward' | 'callAt'>
+  readonly forwarding: Pick<TaskCallForwarder, 'forward' | 'callAt'>
   readonly mesh: Pick<MeshTasks, 'locate'>
 }
 
-export function create(host: Host): Parts<typeof ANYWHERE_CALLS, Anywhere> {
+export function create(host: Host): FeatureParts<typeof ANYWHERE_CALLS, TaskLookupService> {
   const history = new History({ ...host, path: join(host.dataDir, 'history.sqlite') })
   host.onStop(() => history.close())
   const known = new KnownTasks(host, history)
   const mesh = new MeshTasks(host, known)
-  const forwarding = new Forwarding(host, known, mesh)
+  const forwarding = new TaskCallForwarder(host, known, mesh)
   const isTyped = ({ taskId, typedOn = host.identity.nodeId }: TaskView): boolean => {
     const { schedule, model, work } = host.node.submitter.get(taskId)?.task.record ?? {}
     const isDerived = (schedule ?? model ?? causeOf(work) ?? (work && commandOf(work)?.inside)) !== undefined

@@ -11,8 +11,8 @@ import {
   type TaskView,
 } from '../../../node/control/index.ts'
 import { type Host, taskView, type WorkerAttempt } from '../../../node/index.ts'
-import { bareDetail, merged, type Page, pageOf } from '../listing.ts'
-import { AtWorker } from './at-worker.ts'
+import { buildEmptyTaskDetail, mergeTaskPages, type Page, pageOf } from '../listing.ts'
+import { WorkerTaskCalls } from './at-worker.ts'
 import type { History } from './history.ts'
 
 /** Who is asking. `mesh` means this machine, collecting its own part of a mesh-wide listing. */
@@ -21,12 +21,12 @@ type Asker = 'here' | 'mesh' | 'other machine'
 export class KnownTasks {
   private readonly host: Host
   private readonly history: History
-  private readonly worker: AtWorker
+  private readonly worker: WorkerTaskCalls
 
   constructor(host: Host, history: History) {
     this.host = host
     this.history = history
-    this.worker = new AtWorker(host)
+    this.worker = new WorkerTaskCalls(host)
   }
 
   list(query: TaskQuery, asker: Asker): Page {
@@ -37,7 +37,7 @@ export class KnownTasks {
     ]
     const old = this.history.search(query)
     const shown = { ...old, tasks: old.tasks.filter((task) => this.isShown(task, asker)) }
-    return merged([pageOf(current, query), shown], query.limit)
+    return mergeTaskPages([pageOf(current, query), shown], query.limit)
   }
 
   get(id: TaskId, asker: Asker): TaskView | undefined {
@@ -87,7 +87,7 @@ export class KnownTasks {
 
 function fromRecord(task: TaskView, { route }: Call): unknown {
   const { taskId, endedUnixMs, submitter = '' } = task
-  if (route === CORE_CALLS.task.route) return bareDetail(task)
+  if (route === CORE_CALLS.task.route) return buildEmptyTaskDetail(task)
   if (endedUnixMs !== undefined && route === CORE_CALLS.wait.route) return task
   if (endedUnixMs !== undefined && route === CORE_CALLS.cancel.route)
     throw new CodedError('task.ended', { taskId })

@@ -20,25 +20,25 @@ import {
   taskQuerySchema,
   taskSchema,
   toJson,
-  type Unasked,
+  type UnqueriedNode,
 } from '../../../node/control/index.ts'
 import type { Host } from '../../../node/index.ts'
-import { json, peerRequest } from '../../../node/peers/index.ts'
+import { jsonBodyCodec, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import { merged, type Page, rankOf, shortened } from '../listing.ts'
+import { abridgeTaskView, mergeTaskPages, type Page, rankTaskSource } from '../listing.ts'
 import type { KnownTasks } from './known-tasks.ts'
 
 const LIST = peerRequest('tasks.list', {
   roles: ADMIN,
   isIdempotent: true,
-  input: json(taskQuerySchema),
-  output: json(taskPageSchema.omit({ unasked: true }).extend({ isPrivate: z.boolean() })),
+  input: jsonBodyCodec(taskQuerySchema),
+  output: jsonBodyCodec(taskPageSchema.omit({ unasked: true }).extend({ isPrivate: z.boolean() })),
 })
 const LOCATE = peerRequest('tasks.locate', {
   roles: ADMIN,
   isIdempotent: true,
   input: z.object({ taskId: taskIdField }),
-  output: json(z.object({ task: absent(taskSchema) })),
+  output: jsonBodyCodec(z.object({ task: absent(taskSchema) })),
 })
 
 interface Holder {
@@ -61,12 +61,12 @@ export class MeshTasks {
     node.rpc.handle(LIST, (query, from) => {
       this.refuseBarred(from)
       const { tasks, next } = this.known.list(query, 'other machine')
-      return { ...fitting({ tasks: tasks.map(shortened), next }), isPrivate: config.hasPrivateTasks }
+      return { ...fitting({ tasks: tasks.map(abridgeTaskView), next }), isPrivate: config.hasPrivateTasks }
     })
     node.rpc.handle(LOCATE, ({ taskId }, from) => {
       this.refuseBarred(from)
       const task = this.known.get(taskId, 'other machine')
-      return { task: task && shortened(task) }
+      return { task: task && abridgeTaskView(task) }
     })
   }
 
@@ -87,7 +87,7 @@ export class MeshTasks {
     const refusal = node.rights.refusalHere(ADMIN)
     if (refusal !== undefined) throw refusal
     const pages = new Map<NodeId, Page>([[identity.nodeId, this.known.list(query, 'mesh')]])
-    const hidden: Unasked[] = []
+    const hidden: UnqueriedNode[] = []
     const unasked = await this.askAll(async ({ peer, nodeId }) => {
       const page = await node.rpc.request(peer, LIST, query, LIMITS.taskSearchTimeoutMs)
       pages.set(nodeId, page)
@@ -100,16 +100,17 @@ export class MeshTasks {
         // Use a worker's entry only if the task's submitter did not answer.
         .filter(({ source, submitter }) => source !== 'worker' || !pages.has(submitter)),
     }))
-    return { ...merged(told, query.limit), unasked: [...unasked, ...hidden] }
+    return { ...mergeTaskPages(told, query.limit), unasked: [...unasked, ...hidden] }
   }
 
   /** The machine that knows most about a task. The search ends as soon as the submitter has answered. */
-  async locate(taskId: TaskId): Promise<{ holder: Holder | undefined; unasked: readonly Unasked[] }> {
+  async locate(taskId: TaskId): Promise<{ holder: Holder | undefined; unasked: readonly UnqueriedNode[] }> {
     const { node, identity } = this.host
     const own = this.known.get(taskId, 'mesh')
     const holders: Holder[] = own === undefined ? [] : [{ peer: identity.peerId, task: own }]
-    if (!this.mayAsk || (own !== undefined && rankOf(own) <= 1)) return { holder: holders[0], unasked: [] }
-    const found = Promise.withResolvers<readonly Unasked[]>()
+    if (!this.mayAsk || (own !== undefined && rankTaskSource(own) <= 1))
+      return { holder: holders[0], unasked: [] }
+    const found = Promise.withResolvers<readonly UnqueriedNode[]>()
     const asking = this.askAll(async ({ peer }) => {
       const { task } = await node.rpc.request(peer, LOCATE, { taskId }, LIMITS.taskSearchTimeoutMs)
       if (task?.taskId !== taskId) return
@@ -117,10 +118,13 @@ export class MeshTasks {
       if (task.source === undefined) found.resolve([])
     })
     const unasked = await Promise.race([asking, found.promise])
-    return { holder: holders.toSorted((one, other) => rankOf(one.task) - rankOf(other.task))[0], unasked }
+    return {
+      holder: holders.toSorted((one, other) => rankTaskSource(one.task) - rankTaskSource(other.task))[0],
+      unasked,
+    }
   }
 
-  private async askAll(ask: (member: MemberView) => Promise<void>): Promise<readonly Unasked[]> {
+  private async askAll(ask: (member: MemberView) => Promise<void>): Promise<readonly UnqueriedNode[]> {
     const { membership, orders, features } = this.host.node
     const whyNot = async (member: MemberView): Promise<string | undefined> => {
       const { peer, status, record } = member
@@ -145,5 +149,5 @@ export class MeshTasks {
 function fitting(page: Page): Page {
   const { length } = page.tasks
   if (length <= 1 || Buffer.byteLength(toJson(page)) <= LIMITS.taskPageBytesMax) return page
-  return fitting(merged([page], Math.floor(length / 2)))
+  return fitting(mergeTaskPages([page], Math.floor(length / 2)))
 }

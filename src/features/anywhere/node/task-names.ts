@@ -7,10 +7,10 @@ import {
   type TaskPage,
   type TaskQuery,
   type TaskView,
-  type Unasked,
+  type UnqueriedNode,
 } from '../../../node/control/index.ts'
 import { isFinal } from '../../../task/index.ts'
-import { nameOfTask, unaskedText } from '../listing.ts'
+import { formatUnaskedNodes, nameOfTask } from '../listing.ts'
 
 const LISTED_MAX = 10
 const UNFINISHED = TASK_STATES.filter((state) => !isFinal(state))
@@ -26,7 +26,7 @@ interface NameSources {
 
 interface Found {
   readonly task: TaskView
-  readonly unasked: readonly Unasked[]
+  readonly unasked: readonly UnqueriedNode[]
 }
 
 /** @throws CodedError `task.not_found`, `task.ambiguous` */
@@ -68,7 +68,8 @@ async function lastTyped(sources: NameSources): Promise<TaskView | undefined> {
 
 function onlyOne(typed: string, { tasks, unasked }: TaskPage): Found {
   const [task, second] = tasks
-  if (task === undefined) throw new CodedError('task.not_found', { typed, unasked: unaskedText(unasked) })
+  if (task === undefined)
+    throw new CodedError('task.not_found', { typed, unasked: formatUnaskedNodes(unasked) })
   if (second === undefined) return { task, unasked }
   const lines = tasks.map((one) => {
     const where = one.node === undefined ? '' : ` on ${one.node}`

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { sizeText, type TaskId, toCodedError } from '../../../base/index.ts'
+import { formatSize, type TaskId, toCodedError } from '../../../base/index.ts'
 import { absolutePath, addCommand, type Cli } from '../../../cli/index.ts'
 import { ago, type Column, printable, refuseGroup, renderTable } from '../../../cli/render/index.ts'
 import { fetchArtifact, readArtifact } from '../read-artifact.ts'
@@ -43,7 +43,7 @@ function listText({ io, display }: Cli, artifacts: readonly ArtifactView[]): str
     return 'The task has no artifacts. A command writes them into $POPULI_ARTIFACTS.\n'
   const columns: readonly Column<ArtifactView>[] = [
     { title: 'NAME', cell: ({ name }) => name },
-    { title: 'SIZE', align: 'right', cell: ({ bytes }) => sizeText(bytes) },
+    { title: 'SIZE', align: 'right', cell: ({ bytes }) => formatSize(bytes) },
     { title: 'ARRIVED', cell: ({ atUnixMs }) => ago(io.now() - atUnixMs) },
   ]
   return renderTable(columns, artifacts, display)

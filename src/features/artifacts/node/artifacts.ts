@@ -23,13 +23,13 @@ import {
   type Submitter,
   type Worker,
 } from '../../../node/index.ts'
-import { EMPTY, peerRequest, type Rpc } from '../../../node/peers/index.ts'
-import { GIVES, RUNS } from '../../../node/roles/index.ts'
+import { EMPTY_BODY, peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import { EXECUTING_ROLES, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
 import type { ArtifactsRequest, ArtifactsView } from '../spec.ts'
-import { KeptArtifacts } from './kept-artifacts.ts'
+import { ArtifactStore } from './kept-artifacts.ts'
 import { Outbox } from './outbox.ts'
-import { type Piece, pieceSchema, piecesOf } from './piece.ts'
+import { type Piece, pieceSchema, readArtifactPieces } from './piece.ts'
 
 interface ArtifactsInit {
   readonly dataDir: string
@@ -53,10 +53,10 @@ const PIECE_MS_MAX = 30_000
 /** A user waits for this request. The transfer continues after the timeout. */
 const FETCH_MS_MAX = 5000
 
-const PUT = peerRequest('artifacts.put', { roles: RUNS, input: pieceSchema, output: EMPTY })
+const PUT = peerRequest('artifacts.put', { roles: EXECUTING_ROLES, input: pieceSchema, output: EMPTY_BODY })
 /** Asks a worker to send the artifacts of an execution now. The answer says whether all have arrived. */
 const FETCH = peerRequest('artifacts.fetch', {
-  roles: GIVES,
+  roles: SUBMITTING_ROLES,
   input: {
     encode: (id: string) => Buffer.from(id),
     decode: (bytes: Uint8Array) => Buffer.from(bytes).toString(),
@@ -73,13 +73,13 @@ export class Artifacts {
   readonly outbox: Outbox
   private readonly events: EventSink
   private readonly node: NodeParts
-  private readonly kept: KeptArtifacts
+  private readonly kept: ArtifactStore
 
   constructor(init: ArtifactsInit, node: NodeParts) {
     this.events = init.events
     this.node = node
     const known = (): ReadonlySet<string> => new Set(node.submitter.records().map((task) => task.taskId))
-    this.kept = new KeptArtifacts(join(init.dataDir, 'artifacts'), known)
+    this.kept = new ArtifactStore(join(init.dataDir, 'artifacts'), known)
     this.outbox = new Outbox({
       ...init,
       folder: join(init.dataDir, 'artifacts-out'),
@@ -118,7 +118,8 @@ export class Artifacts {
   /** @throws CodedError `task.no_artifact`, `limit.exceeded` */
   async read(id: TaskId, name: string): Promise<readonly Piece[]> {
     const path = (await this.of(id, { fetches: false })).artifacts.find((one) => one.name === name)?.path
-    const pieces = path === undefined ? undefined : await piecesOf(path, name).catch(() => undefined)
+    const pieces =
+      path === undefined ? undefined : await readArtifactPieces(path, name).catch(() => undefined)
     if (pieces === undefined) throw new CodedError('task.no_artifact', { taskId: id, name })
     const [got, max] = [pieces[0]?.size ?? 0, LIMITS.artifactBytesMax]
     if (got > max) throw new CodedError('limit.exceeded', { what: `the size of ${name} in bytes`, got, max })
@@ -171,7 +172,7 @@ export class Artifacts {
 
 export async function piecesToAdd(path: string): Promise<readonly Piece[]> {
   try {
-    return await piecesOf(await realpath(path), basename(path))
+    return await readArtifactPieces(await realpath(path), basename(path))
   } catch (cause) {
     const accepts = `a file that the node can read (${describeFileError(cause)})`
     throw new CodedError('input.invalid', { field: '--add', got: path, accepts }, { cause })

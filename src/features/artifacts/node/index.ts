@@ -1,9 +1,9 @@
 import { type TaskId, taskId } from '../../../base/index.ts'
-import type { Host, Parts } from '../../../node/index.ts'
+import type { FeatureParts, Host } from '../../../node/index.ts'
 import { ARTIFACT_CALLS, type ArtifactsRequest, type ArtifactsView } from '../spec.ts'
 import { Artifacts, piecesToAdd } from './artifacts.ts'
 
-export function create(host: Host): Parts<typeof ARTIFACT_CALLS, Artifacts> {
+export function create(host: Host): FeatureParts<typeof ARTIFACT_CALLS, Artifacts> {
   const artifacts = new Artifacts(host, host.node)
   return {
     handlers: {

@@ -20,7 +20,7 @@ const fileNameOf = (name: string): string =>
   name.replace(/^\.|[%/\0]/g, (sign) => `%${sign.charCodeAt(0).toString(16).padStart(2, '0')}`)
 const nameOf = (fileName: string): string => fileName.replace(/%(?:2e|25|2f|00)/g, decodeURIComponent)
 
-export class KeptArtifacts {
+export class ArtifactStore {
   private readonly folder: string
   private readonly knownTasks: () => ReadonlySet<string>
   /** Loaded on first use. Ordered from least to most recently written. */

@@ -17,7 +17,7 @@ import {
 } from '../../../base/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import type { ArtifactView } from '../spec.ts'
-import { type Piece, piecesOf } from './piece.ts'
+import { type Piece, readArtifactPieces } from './piece.ts'
 
 interface OutboxInit {
   readonly folder: string
@@ -185,7 +185,7 @@ export class Outbox {
     for (const [name, version] of found) {
       if (sent.has(name)) continue
       // The command may have deleted the file meanwhile.
-      const pieces = await piecesOf(join(box.path, name), name, box.path).catch(() => undefined)
+      const pieces = await readArtifactPieces(join(box.path, name), name, box.path).catch(() => undefined)
       try {
         for (const piece of pieces ?? []) await this.init.send(box.submitter, box.execution, piece)
       } catch (thrown) {

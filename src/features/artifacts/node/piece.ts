@@ -2,7 +2,7 @@
 import { constants, open } from 'node:fs/promises'
 import { z } from 'zod'
 import { bytesSchema, CodedError, LIMITS } from '../../../base/index.ts'
-import { isOpenBelow } from '../../../os/index.ts'
+import { isOpenFileInFolder } from '../../../os/index.ts'
 
 export const pieceSchema = z.object({
   /** Names the task and its lease. */
@@ -20,10 +20,14 @@ export type Piece = Omit<z.infer<typeof pieceSchema>, 'execution'>
  * @param within the folder that must contain the file, checked because a running command may swap a subfolder for a symlink.
  * @throws the system error, including for a symbolic link.
  */
-export async function piecesOf(path: string, name: string, within?: string): Promise<readonly Piece[]> {
+export async function readArtifactPieces(
+  path: string,
+  name: string,
+  within?: string,
+): Promise<readonly Piece[]> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
-    if (within !== undefined && !isOpenBelow(file.fd, within))
+    if (within !== undefined && !isOpenFileInFolder(file.fd, within))
       throw new CodedError('files.changed', { path: name })
     const { size } = await file.stat()
     if (size === 0 || size > LIMITS.artifactBytesMax)

@@ -2,9 +2,9 @@
 
 import type { Command } from 'commander'
 import { commandLine } from '../../../base/index.ts'
-import { durationText as duration, momentText as moment } from '../../../base/values/index.ts'
-import { absolutePath, addCommand, type Cli, isAgreed } from '../../../cli/index.ts'
-import { listed, printable, renderFields } from '../../../cli/render/index.ts'
+import { formatDuration as duration, formatLocalTime as moment } from '../../../base/values/index.ts'
+import { absolutePath, addCommand, type Cli, confirmWithUser } from '../../../cli/index.ts'
+import { joinWithAnd, printable, renderFields } from '../../../cli/render/index.ts'
 import type { BackupSummary } from '../file/index.ts'
 import type { RestorePlan } from '../node/restore.ts'
 import { BACKUP_CALLS } from '../spec.ts'
@@ -21,7 +21,7 @@ interface Options {
 }
 
 const asking = (cli: Cli, use: 'seal' | 'open', file: string | undefined) => async (): Promise<string> =>
-  (await import('./passphrase.ts')).passphraseFor(cli, use, file)
+  (await import('./passphrase.ts')).readBackupPassphrase(cli, use, file)
 
 export function addBackup(cli: Cli, program: Command): void {
   addCommand<Options>(cli, program, 'backup', {
@@ -67,7 +67,7 @@ export function addRestore(cli: Cli, program: Command): void {
       const { plan, carryOut } = await prepareRestore(cli.dataDir, backup)
       const { nodeId, madeUnixMs } = summary
       const text = `This machine will become ${nodeId} as of ${moment(madeUnixMs)}. Later changes of the mesh are lost, and the former disk of ${nodeId} must never be started again.\n${planText(plan, 'will be')}`
-      if (!yes && !(await isAgreed(cli, text, 'Restore the mesh here?', 'populi restore'))) return
+      if (!yes && !(await confirmWithUser(cli, text, 'Restore the mesh here?', 'populi restore'))) return
       const restored = { ...summary, ...(await carryOut()), ...plan, dataDir: cli.dataDir }
       const up = commandLine(['populi', 'up', ...cli.meshWords])
       await cli.answer(
@@ -109,7 +109,7 @@ function planText(plan: RestorePlan, tense: 'will be' | 'were'): string {
     ],
   ] as const
   return groups
-    .map(([title, names]) => (names.length === 0 ? '' : `${title}: ${printable(listed(names))}.\n`))
+    .map(([title, names]) => (names.length === 0 ? '' : `${title}: ${printable(joinWithAnd(names))}.\n`))
     .join('')
 }
 

@@ -2,7 +2,7 @@
 
 import { createReadStream } from 'node:fs'
 import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
-import { absolutePath, askUnseen, type Cli } from '../../../cli/index.ts'
+import { absolutePath, type Cli, promptWithoutEcho } from '../../../cli/index.ts'
 import { readUpTo } from '../../../node/index.ts'
 import { decodeText } from '../../../node/text-files/index.ts'
 
@@ -13,7 +13,7 @@ const tooLong = (): CodedError => refusal(`is longer than ${LIMITS.passphraseByt
  * @param file a file whose first line is the passphrase. If omitted, the user is prompted.
  * @throws CodedError `backup.passphrase`, `input.not_text`, `operation.cancelled`
  */
-export async function passphraseFor(
+export async function readBackupPassphrase(
   cli: Cli,
   use: 'seal' | 'open',
   file: string | undefined,
@@ -22,7 +22,7 @@ export async function passphraseFor(
   const isTyped = io.isStdinTerminal && (file ?? '-') === '-'
   const questions = use === 'seal' ? ['Passphrase for the backup: ', 'The same again: '] : ['Passphrase: ']
   const [first = '', second = first] = isTyped
-    ? await askUnseen(cli, questions, LIMITS.passphraseBytesMax, tooLong)
+    ? await promptWithoutEcho(cli, questions, LIMITS.passphraseBytesMax, tooLong)
     : [await firstLine(cli, file)]
   if (first === '') throw refusal('is empty')
   if (first !== second) throw refusal('was not the same both times')

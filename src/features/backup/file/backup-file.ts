@@ -5,10 +5,10 @@ import { dirname, join } from 'node:path'
 import { CodedError, decode, describeFileError, encode, LIMITS } from '../../../base/index.ts'
 import { replaceFile } from '../../../node/config/index.ts'
 import {
+  BACKUP_FILE_NAMES,
+  type BackupContents,
   type BackupSummary,
-  type Contents,
   contentsSchema,
-  FILES,
   type MeshCopy,
   meshCopySchema,
   summaryOf,
@@ -17,7 +17,7 @@ import { HEAD_BYTES, isBackup, seal, unseal } from './seal.ts'
 
 export interface Backup {
   readonly mesh: MeshCopy
-  readonly files: Contents['files']
+  readonly files: BackupContents['files']
   readonly summary: BackupSummary
 }
 
@@ -36,7 +36,7 @@ export async function writeBackup(path: string, init: NewBackup): Promise<Backup
   const copy = init.copy()
   const [bytes, summary] = await Promise.all([
     seal(
-      copy.then((mesh) => encode({ mesh, files } satisfies Contents)),
+      copy.then((mesh) => encode({ mesh, files } satisfies BackupContents)),
       passphrase,
     ),
     copy.then((mesh) => summaryOf(path, decode(meshCopySchema, mesh, 'state of the mesh'))),
@@ -81,9 +81,9 @@ async function flawOf(path: string): Promise<string | undefined> {
   }
 }
 
-async function filesIn(dataDir: string): Promise<Contents['files']> {
-  const files: Contents['files'] = {}
-  for (const name of FILES) {
+async function filesIn(dataDir: string): Promise<BackupContents['files']> {
+  const files: BackupContents['files'] = {}
+  for (const name of BACKUP_FILE_NAMES) {
     const path = join(dataDir, name)
     if (!name.startsWith('identity.') && !existsSync(path)) continue
     files[name] = await readFile(path).catch((cause: unknown) => {

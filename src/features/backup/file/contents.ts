@@ -6,7 +6,7 @@ import { bytesSchema, encode } from '../../../base/index.ts'
 import { nodeIdField, peerIdField, scopeIdField, unixMsField } from '../../../node/control/index.ts'
 
 /** Order matters: a data directory counts as set up as soon as the last of these files exists. */
-export const FILES = [
+export const BACKUP_FILE_NAMES = [
   'populi.toml',
   'switches.json',
   'scope-root.key',
@@ -43,9 +43,9 @@ export type MeshCopy = z.output<typeof meshCopySchema>
 export const contentsSchema = z.object({
   /** An encoded `MeshCopy`. */
   mesh: bytesSchema,
-  files: z.partialRecord(z.enum(FILES), bytesSchema),
+  files: z.partialRecord(z.enum(BACKUP_FILE_NAMES), bytesSchema),
 })
-export type Contents = z.output<typeof contentsSchema>
+export type BackupContents = z.output<typeof contentsSchema>
 
 export interface Fingerprint {
   /** The number of rows in each table that has any. Admin orders count as the table `order`. */

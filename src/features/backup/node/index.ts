@@ -1,6 +1,6 @@
 import { encode } from '../../../base/index.ts'
 import type { Credential } from '../../../node/identity/index.ts'
-import type { Host, Parts } from '../../../node/index.ts'
+import type { FeatureParts, Host } from '../../../node/index.ts'
 import { credentialOf } from '../../../node/index.ts'
 import type { Machine, MeshCopy } from '../file/contents.ts'
 import type { BACKUP_CALLS } from '../spec.ts'
@@ -8,7 +8,7 @@ import type { BACKUP_CALLS } from '../spec.ts'
 /** Longer than an election. */
 const READ_TIMEOUT_MS = 10_000
 
-export const create = (host: Host): Parts<typeof BACKUP_CALLS> => ({
+export const create = (host: Host): FeatureParts<typeof BACKUP_CALLS> => ({
   handlers: {
     backup: async (_, report) =>
       report({

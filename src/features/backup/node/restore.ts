@@ -16,34 +16,40 @@ import {
   term,
   type UnixMs,
 } from '../../../base/index.ts'
-import { momentText } from '../../../base/values/index.ts'
+import { formatLocalTime } from '../../../base/values/index.ts'
 import { encodeStatement, OrderTable, readOrder, type SignedOrder } from '../../../membership/index.ts'
 import {
+  createOrderSigner,
   createPrivateFile,
   ensurePrivateFolder,
   type Identity,
   loadIdentity,
-  orderKeysOf,
   syncFolder,
 } from '../../../node/identity/index.ts'
 import {
-  checkFolder,
+  checkDataDirAccess,
   EventLog,
   eventsPath,
   generationAfterLoss,
-  keepGeneration,
   loadOrders,
   saveAddresses,
   saveEndedInvites,
+  saveGeneration,
   saveOrders,
   saveRoster,
-  saveTrusted,
+  saveTrustedSubmitters,
   storePath,
 } from '../../../node/index.ts'
 import { takeoverBase, takeoverIndex } from '../../../raft/index.ts'
 import { type NodeStores, openStores } from '../../../store/index.ts'
 import type { Backup } from '../file/backup-file.ts'
-import { FILES, type Fingerprint, fingerprintOf, type Machine, type MeshCopy } from '../file/contents.ts'
+import {
+  BACKUP_FILE_NAMES,
+  type Fingerprint,
+  fingerprintOf,
+  type Machine,
+  type MeshCopy,
+} from '../file/contents.ts'
 import { findSurvivors } from './survivors.ts'
 
 /** The effect of a restore on the other machines, by name. */
@@ -71,12 +77,12 @@ const clock = new SystemClock()
 /** Validates and plans the restore without changing anything. @throws CodedError `backup.*` */
 export async function prepareRestore(dataDir: string, backup: Backup): Promise<PreparedRestore> {
   const { mesh, summary } = backup
-  checkFolder(dataDir, { command: 'restore', isMaking: true })
+  checkDataDirAccess(dataDir, { command: 'restore', isMaking: true })
   refuseUsed(dataDir)
   if (clock.wall() < mesh.madeUnixMs - LIMITS.restoreClockBehindMsMax)
     throw new CodedError('backup.clock_behind', {
-      made: momentText(mesh.madeUnixMs),
-      now: momentText(clock.wall()),
+      made: formatLocalTime(mesh.madeUnixMs),
+      now: formatLocalTime(clock.wall()),
     })
   const machine = new AuthorityStateMachine({
     appliedIndex: logIndex(mesh.index),
@@ -119,7 +125,7 @@ async function restore(
   await ensurePrivateFolder(dataDir)
   const draft = await mkdtemp(join(dataDir, 'restoring-'))
   try {
-    for (const name of FILES) {
+    for (const name of BACKUP_FILE_NAMES) {
       const bytes = backup.files[name]
       // Settings that were written for the new machine are kept.
       const isKept = name === 'populi.toml' && existsSync(join(dataDir, name))
@@ -168,8 +174,8 @@ async function fillStores(
     await Promise.all([
       state.commit(index, machine.takeChanges()),
       saveRoster(meta, machine.roster()),
-      saveTrusted(meta, []),
-      keepGeneration(meta, generationAfterLoss(clock)),
+      saveTrustedSubmitters(meta, []),
+      saveGeneration(meta, generationAfterLoss(clock)),
       saveAddresses(meta, new Map(mesh.others.map(({ peer, addresses }) => [peer, addresses]))),
       saveOrders(meta, [...mesh.orders, ...expulsions(identity, mesh, now)]),
       // Invalidate all invites, because they may have been used since the backup.
@@ -208,7 +214,7 @@ function expulsions({ key, peerId: issuer, scopeId }: Identity, mesh: MeshCopy, 
           on: true,
           ...registry.nextTime(now),
         })
-        return { statement, signature: orderKeysOf(key).sign(statement) }
+        return { statement, signature: createOrderSigner(key).sign(statement) }
       }),
     )
 }

@@ -10,7 +10,7 @@ import {
   SystemClock,
   silentLogger,
 } from '../../../base/index.ts'
-import { MeshNetwork, PROTOCOLS, whoAnswers } from '../../../net/index.ts'
+import { findRunningPeers, MeshNetwork, PROTOCOLS } from '../../../net/index.ts'
 import { readCredential, roleOfCredential } from '../../../node/identity/index.ts'
 import { LIST_ROSTER, SystemScheduler } from '../../../node/index.ts'
 import { Rpc } from '../../../node/peers/index.ts'
@@ -40,7 +40,7 @@ async function withoutAdmins(
   { scopeId, self }: MeshCopy,
   machines: readonly Machine[],
 ): Promise<readonly Machine[]> {
-  const answering = await whoAnswers(scopeId, machines, LIMITS.restoreAnswerMsMax)
+  const answering = await findRunningPeers(scopeId, machines, LIMITS.restoreAnswerMsMax)
   if (answering.includes(self)) throw new CodedError('backup.original_runs', { node: self.node })
   const admins = answering.filter(({ isAdmin }) => isAdmin).map(({ node }) => node)
   if (admins.length > 0)

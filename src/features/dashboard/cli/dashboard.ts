@@ -2,12 +2,12 @@ import { type Command, Option } from 'commander'
 import { LIMITS } from '../../../base/index.ts'
 import {
   choiceKind,
-  durationText as duration,
+  formatDuration as duration,
   eitherKind,
+  integerKind,
   listKind,
+  parseValueOrThrow,
   Refused,
-  valueFrom,
-  wholeKind,
   wordKind,
 } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
@@ -74,10 +74,10 @@ async function open(cli: Cli, { link, on, via, may, port }: Options): Promise<vo
   const isForHere = on === undefined && via === undefined
   const rights = may ?? (isForHere ? undefined : COMPANION_RIGHTS)
   let request: PageLinkRequest = {
-    may: rights === undefined ? undefined : valueFrom(rightsKind, '--may', rights),
+    may: rights === undefined ? undefined : parseValueOrThrow(rightsKind, '--may', rights),
     on: on?.trim(),
-    via: via === undefined ? undefined : valueFrom(proxyKind, '--via', via),
-    port: port === undefined ? undefined : valueFrom(wholeKind(0, 65_535), '--port', port),
+    via: via === undefined ? undefined : parseValueOrThrow(proxyKind, '--via', via),
+    port: port === undefined ? undefined : parseValueOrThrow(integerKind(0, 65_535), '--port', port),
   }
   const hasDesktop = Boolean(io.env['DISPLAY'] || io.env['WAYLAND_DISPLAY'])
   if (isForHere && hasDesktop && link !== true && !cli.json) {
@@ -109,8 +109,8 @@ async function codeToScan(link: string): Promise<string> {
 }
 
 async function list(cli: Cli, { signOut }: Options): Promise<void> {
-  const kind = eitherKind(choiceKind(['all'] as const), wholeKind(1, 1_000_000))
-  const which = signOut === undefined ? undefined : valueFrom(kind, '--sign-out', signOut)
+  const kind = eitherKind(choiceKind(['all'] as const), integerKind(1, 1_000_000))
+  const which = signOut === undefined ? undefined : parseValueOrThrow(kind, '--sign-out', signOut)
   const now = cli.io.now()
   const columns: readonly Column<BrowserView>[] = [
     { title: 'ID', align: 'right', cell: ({ id }) => id },

@@ -8,9 +8,9 @@ import { extname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
-import { ByteBudget, Connections, listenError, readBody, TIME_LIMITS } from '../../../http/index.ts'
-import { refuseToShadow } from '../../../os/index.ts'
-import { checkName, checkSender, PROTECTING_HEADERS } from './own-page.ts'
+import { ByteBudget, Connections, HTTP_SERVER_TIMEOUTS, listenError, readBody } from '../../../http/index.ts'
+import { refusePortShadowing } from '../../../os/index.ts'
+import { checkPageHostHeader, checkSameOrigin, PAGE_SECURITY_HEADERS } from './own-page.ts'
 
 export interface PageRequest {
   readonly call: string
@@ -50,13 +50,13 @@ export class PageServer {
    * @returns the port. @throws CodedError `net.port_in_use`, `net.address_absent`, `net.cannot_listen`
    */
   async listen(host: string, port: number): Promise<number> {
-    const options = { ...TIME_LIMITS, maxHeaderSize: LIMITS.pageHeaderBytesMax }
+    const options = { ...HTTP_SERVER_TIMEOUTS, maxHeaderSize: LIMITS.pageHeaderBytesMax }
     const server = process.getBuiltinModule('node:http').createServer(options, (request, response) => {
       this.handle(request, response).catch(() => response.destroy())
     })
     this.connections.watch(server)
     try {
-      await refuseToShadow(host, port)
+      await refusePortShadowing(host, port)
       await once(server.setTimeout(LIMITS.facadeIdleMsMax).listen(port, host), 'listening')
     } catch (cause) {
       throw listenError(cause, `${host}:${port}`, { port: '--port', any: '--port' })
@@ -89,7 +89,7 @@ export class PageServer {
       bytes.length >= COMPRESSED_FROM_BYTES && /\bgzip\b/.test(request.headers['accept-encoding'] ?? '')
     const sent = isCompressed ? await promisify(gzip)(bytes) : bytes
     response.writeHead(response.statusCode, {
-      ...PROTECTING_HEADERS,
+      ...PAGE_SECURITY_HEADERS,
       'content-type': `${type}; charset=utf-8`,
       'content-length': sent.length,
       // No keep-alive: after changing networks, a phone would time out on each stale connection.
@@ -104,11 +104,11 @@ export class PageServer {
     const { method, url = '', headers, socket } = request
     const [path = ''] = url.split('?', 1)
     const origins = this.init.origins()
-    checkName(headers, origins)
+    checkPageHostHeader(headers, origins)
     const file = this.init.files.get(path)
     if (file !== undefined && (method === 'GET' || method === 'HEAD')) return file
     if (method !== 'POST' || !path.startsWith(CALLS)) throw new CodedError('page.unknown_path')
-    checkSender(headers, origins)
+    checkSameOrigin(headers, origins)
     const body = await this.bodyOf(request)
     this.connections.busy(socket)
     // The key has its own header, because a reverse proxy may use `Authorization` for its login.

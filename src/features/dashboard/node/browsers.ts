@@ -9,7 +9,13 @@ import { type Clock, CodedError, LIMITS, type Logger, toCodedError } from '../..
 import { count, text } from '../../../node/control/index.ts'
 import { fromJson, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
-import { type BrowserView, browserSchema, PAGE_RIGHTS, type PageLinkRequest, type PageWay } from '../spec.ts'
+import {
+  type BrowserView,
+  browserSchema,
+  PAGE_RIGHTS,
+  type PageAccessRoute,
+  type PageLinkRequest,
+} from '../spec.ts'
 
 const META_KEY = 'page'
 const USUAL_PORT = 9848
@@ -72,7 +78,7 @@ export class Browsers {
   }
 
   /** The interfaces and proxies used by signed-in browsers and pending links. */
-  ways(): readonly PageWay[] {
+  ways(): readonly PageAccessRoute[] {
     return [...this.saved.browsers, ...this.openCodes()]
   }
 

@@ -13,22 +13,22 @@ import type { Control } from '../../../node/control/index.ts'
 import {
   fromJson,
   type Host,
-  Listening,
+  ListenerManager,
   type OpenedNode,
   PACKAGE_URL,
   type StopTimer,
 } from '../../../node/index.ts'
-import type { Guard } from '../../../node/roles/index.ts'
-import { accountOf } from '../../../os/index.ts'
+import type { RoleGuard } from '../../../node/roles/index.ts'
+import { findClientUid } from '../../../os/index.ts'
 import type { PageRequest, PageServer } from '../http/index.ts'
 import type { BrowsersRequest, BrowserView, PageLinkRequest, PageLinkView } from '../spec.ts'
 import { Browsers, browserName } from './browsers.ts'
-import { answerCall, USED_CALLS } from './page-calls.ts'
+import { answerCall, PAGE_CONTROL_CALLS } from './page-calls.ts'
 
 interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger' | 'audit'> {
   readonly stores: { readonly meta: Pick<OpenedNode['stores']['meta'], 'get' | 'put'> }
   readonly identity: Pick<OpenedNode['identity'], 'nodeId'>
-  readonly rights: Guard
+  readonly rights: RoleGuard
   readonly events: Pick<OpenedNode['events'], 'record'>
   /** While the switch `mesh` is off, the page is served on loopback only. */
   readonly isolation?: OpenedNode['isolation']
@@ -48,7 +48,7 @@ export class Dashboard {
   private readonly init: DashboardInit
   private readonly browsers: Browsers
   private open: { readonly server: PageServer; readonly port: number } | undefined
-  private overlays: { readonly wanted: string; readonly listening: Listening } | undefined
+  private overlays: { readonly wanted: string; readonly listening: ListenerManager } | undefined
   private stopWaiting: StopTimer = () => undefined
   private lastChange: Promise<unknown> = Promise.resolve()
 
@@ -95,13 +95,13 @@ export class Dashboard {
   private async answer({ call, body, key, userAgent, socket }: PageRequest): Promise<object> {
     if (call === 'sign-in') {
       const { code } = fromJson(signInSchema, body, 'request')
-      const visitor = { code, key, name: browserName(userAgent), account: () => accountOf(socket) }
+      const visitor = { code, key, name: browserName(userAgent), account: () => findClientUid(socket) }
       return { key: await this.browsers.signIn(visitor) }
     }
     const browser = this.browsers.use(key)
     const { audit, clock, events, rights, identity } = this.init
     const who = `browser ${browser.id} (${browser.name})`
-    const control = this.init.control.as(who, USED_CALLS)
+    const control = this.init.control.as(who, PAGE_CONTROL_CALLS)
     if (call !== 'sign-out')
       return answerCall(call, { control, rights, clock, events, browser, self: identity.nodeId, body })
     await this.browsers.signOut(browser.id)
@@ -159,7 +159,7 @@ export class Dashboard {
     this.overlays = undefined
     for (const host of server.hosts) if (host !== LOOPBACK) server.leave(host)
     if (peerOn.length === 0) return
-    const listening = new Listening({
+    const listening = new ListenerManager({
       ...this.init,
       config: { peerOn, peerHost: LOOPBACK, facadeHost: LOOPBACK },
       interfaces: () => this.overlayInterfaces(),

@@ -1,8 +1,8 @@
-import type { Host, Parts } from '../../../node/index.ts'
+import type { FeatureParts, Host } from '../../../node/index.ts'
 import type { DASHBOARD_CALLS } from '../spec.ts'
 import { Dashboard } from './dashboard.ts'
 
-export function create(host: Host): Parts<typeof DASHBOARD_CALLS> {
+export function create(host: Host): FeatureParts<typeof DASHBOARD_CALLS> {
   const dashboard = new Dashboard({ ...host, rights: host.node.rights })
   return {
     handlers: {

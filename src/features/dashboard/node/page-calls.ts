@@ -8,7 +8,7 @@ import { z } from 'zod'
 import { type Clock, CodedError, commandLine, LIMITS, type NodeId, taskId } from '../../../base/index.ts'
 import { type Client, CORE_CALLS, taskQuerySchema } from '../../../node/control/index.ts'
 import { type EventSink, fromJson } from '../../../node/index.ts'
-import { ADMIN, type Guard } from '../../../node/roles/index.ts'
+import { ADMIN, type RoleGuard } from '../../../node/roles/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { fetchArtifact } from '../../artifacts/index.ts'
 import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
@@ -17,11 +17,11 @@ import { listedTask, modelsSummary, scheduleSummary } from '../../overview/rende
 import { OVERVIEW_CALLS } from '../../overview/spec.ts'
 import { SCHEDULE_CALLS } from '../../schedules/spec.ts'
 import type { BrowserView, PageCalls, PageRight } from '../spec.ts'
-import { contentOf } from './task-content.ts'
-import { curvesOf } from './task-curves.ts'
+import { fetchTaskContent } from './task-content.ts'
+import { collectTaskCurves } from './task-curves.ts'
 import { outputPiece, searchOutput } from './task-output.ts'
 
-export const USED_CALLS = {
+export const PAGE_CONTROL_CALLS = {
   ...CORE_CALLS,
   ...OVERVIEW_CALLS,
   ...ARTIFACT_CALLS,
@@ -29,11 +29,11 @@ export const USED_CALLS = {
   ...SCHEDULE_CALLS,
   ...MODELS_CALLS,
 }
-type UsedCall = keyof typeof USED_CALLS
+type UsedCall = keyof typeof PAGE_CONTROL_CALLS
 
 interface Asked {
-  readonly control: Client<typeof USED_CALLS>
-  readonly rights: Guard
+  readonly control: Client<typeof PAGE_CONTROL_CALLS>
+  readonly rights: RoleGuard
   readonly self: NodeId
   readonly clock: Clock
   readonly events: EventSink
@@ -61,7 +61,7 @@ const NEEDED: Readonly<Record<Name, PageRight>> = {
   'stop-lending': 'drain',
 }
 
-const sampleSchema = z.object({ backAfterMs: z.number().optional() })
+const pollSchema = z.object({ backAfterMs: z.number().optional() })
 const machineSchema = z.object({ node: z.string() })
 const drainSchema = machineSchema.extend({ on: z.boolean() })
 const taskSchema = z.object({ taskId: z.string() })
@@ -115,7 +115,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
   task: async (asked) => {
     const control = allowed(asked, 'task')
     const detail = await control.task(taskId(fromJson(taskSchema, asked.body, 'request').taskId))
-    const content = abilitiesOf(asked).output ? await contentOf(control, detail) : undefined
+    const content = abilitiesOf(asked).output ? await fetchTaskContent(control, detail) : undefined
     return { task: listedTask(detail, asked.self), content }
   },
   output: (asked) => {
@@ -134,7 +134,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
       may: asked.browser.may,
       mesh: seesMesh(asked),
     }
-    return curvesOf(
+    return collectTaskCurves(
       sources,
       taskIds.map((id) => taskId(id)),
       metric,
@@ -175,7 +175,7 @@ const seesMesh = ({ rights }: Asked): boolean => rights.refusalHere(ADMIN) === u
 
 function abilitiesOf({ browser, rights }: Asked): PageCalls['look']['gets']['may'] {
   const may = (right: PageRight, call: UsedCall): boolean =>
-    browser.may.includes(right) && rights.refusalHere(USED_CALLS[call].roles) === undefined
+    browser.may.includes(right) && rights.refusalHere(PAGE_CONTROL_CALLS[call].roles) === undefined
   return {
     output: may('output', 'logs'),
     artifacts: may('artifacts', 'artifacts'),
@@ -188,14 +188,14 @@ function abilitiesOf({ browser, rights }: Asked): PageCalls['look']['gets']['may
 }
 
 function recordReturn({ body, browser, events, self: node }: Asked): void {
-  const { backAfterMs: tookMs } = fromJson(sampleSchema, body, 'request')
+  const { backAfterMs: tookMs } = fromJson(pollSchema, body, 'request')
   if (tookMs === undefined || (browser.on ?? browser.via) === undefined) return
   const detail = { tookMs, browser: browser.id }
   events.record({ kind: 'node', type: 'node:companion_back', node, detail, isFrequent: true })
 }
 
 function allowed({ rights, control }: Asked, call: UsedCall): Asked['control'] {
-  const refusal = rights.refusalHere(USED_CALLS[call].roles)
+  const refusal = rights.refusalHere(PAGE_CONTROL_CALLS[call].roles)
   if (refusal !== undefined) throw refusal
   return control
 }

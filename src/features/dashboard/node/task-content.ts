@@ -1,13 +1,18 @@
 /** The task details that require the `output` right. */
 
-import { sizeText, toCodedError } from '../../../base/index.ts'
-import { capital, homeRemarks, sentencesOf, staysText } from '../../../cli/render/index.ts'
+import { formatSize, toCodedError } from '../../../base/index.ts'
+import {
+  capitalizeFirst,
+  formatDownloadRemarks,
+  formatErrorSentences,
+  formatPathsKeptOnWorker,
+} from '../../../cli/render/index.ts'
 import type { CoreClient, TaskDetailView } from '../../../node/control/index.ts'
 import { counted } from '../../overview/render/index.ts'
 import type { TaskContent } from '../spec.ts'
 import { lastLines } from './task-output.ts'
 
-export async function contentOf(control: CoreClient, detail: TaskDetailView): Promise<TaskContent> {
+export async function fetchTaskContent(control: CoreClient, detail: TaskDetailView): Promise<TaskContent> {
   const { taskId, state, source, array } = detail
   const waitsForMachine = state === 'queued' && source === undefined && array === undefined
   const [explanation, output] = await Promise.all([
@@ -26,7 +31,7 @@ async function outputOf(
     const lines = await lastLines(control, taskId)
     return lines.length === 0 ? { missing: 'It has printed nothing.' } : { lines }
   } catch (thrown) {
-    return { missing: sentencesOf(toCodedError(thrown)) }
+    return { missing: formatErrorSentences(toCodedError(thrown)) }
   }
 }
 
@@ -40,9 +45,9 @@ function filesOf(task: TaskDetailView): readonly string[] {
   return [
     `the folder \`${path}\` is uploaded with it${commit}`,
     home?.state === 'home' && home.files > 0
-      ? `downloaded ${counted(home.files, 'file')} (${sizeText(home.bytes)}): ${names.join(', ')}${more}`
+      ? `downloaded ${counted(home.files, 'file')} (${formatSize(home.bytes)}): ${names.join(', ')}${more}`
       : undefined,
-    ...homeRemarks(task),
-    staysText(task),
-  ].flatMap((line, at) => (line === undefined ? [] : [`${at < 2 ? capital(line) : line}.`]))
+    ...formatDownloadRemarks(task),
+    formatPathsKeptOnWorker(task),
+  ].flatMap((line, at) => (line === undefined ? [] : [`${at < 2 ? capitalizeFirst(line) : line}.`]))
 }

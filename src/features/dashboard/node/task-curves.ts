@@ -19,7 +19,7 @@ interface Sources {
 
 type Curves = ReadonlyMap<string, Curve>
 
-export async function curvesOf(
+export async function collectTaskCurves(
   sources: Sources,
   ids: readonly TaskId[],
   wanted: string | undefined,

@@ -1,21 +1,23 @@
 /** The buttons that change something. A button is missing where the rights of the browser or the role of its machine do not allow it. */
 
 import type { VNode } from 'preact'
-import { orderText, sentencesOf } from '../../../cli/render/index.ts'
-import { hasEnded, stopsAt } from '../../overview/render/index.ts'
+import { formatErrorSentences, orderText } from '../../../cli/render/index.ts'
+import { findCancelNode, hasEnded } from '../../overview/render/index.ts'
 import type { MeshMachineView, MeshTaskView } from '../../overview/spec.ts'
 import type { PageCalls } from '../spec.ts'
 import { call } from './calls.ts'
-import type { Action, Scene } from './scene.ts'
+import type { Action, DashboardContext } from './scene.ts'
 
-export async function told<Name extends keyof PageCalls>(
+export async function callAndDescribeResult<Name extends keyof PageCalls>(
   name: Name,
   asks: PageCalls[Name]['asks'],
   success: (value: PageCalls[Name]['gets']) => string,
   beforeFailure = '',
 ): Promise<string> {
   const answer = await call(name, asks)
-  return answer.failure === undefined ? success(answer.value) : beforeFailure + sentencesOf(answer.failure)
+  return answer.failure === undefined
+    ? success(answer.value)
+    : beforeFailure + formatErrorSentences(answer.failure)
 }
 
 export function ActionButton({
@@ -23,7 +25,7 @@ export function ActionButton({
   of,
   title,
   ...action
-}: Action & { scene: Scene; of: string; title?: string }): VNode {
+}: Action & { scene: DashboardContext; of: string; title?: string }): VNode {
   return (
     <button
       type="button"
@@ -36,33 +38,46 @@ export function ActionButton({
   )
 }
 
-export function Stop({ task, scene }: { task: MeshTaskView; scene: Scene }): VNode | null {
+export function Stop({ task, scene }: { task: MeshTaskView; scene: DashboardContext }): VNode | null {
   const { taskId, name, node, submitter } = task
   const isOwn = submitter === scene.view.node
   if (hasEnded(task) || !(isOwn ? scene.may.stop : scene.may.stopAny)) return null
   const question = `Stop "${name}"${node === undefined ? '' : ` on ${node}`}?`
-  const asked = stopsAt(task, scene.view)
+  const asked = findCancelNode(task, scene.view)
   const done = (): string => `"${name}" ${asked === undefined ? 'was stopped' : 'is being stopped'}.`
   const run = (): Promise<string> =>
-    told('stop', { taskId, node: asked }, done, `Stopping "${name}" has failed. `)
+    callAndDescribeResult('stop', { taskId, node: asked }, done, `Stopping "${name}" has failed. `)
   return <ActionButton scene={scene} label="Stop" of={name} question={question} run={run} />
 }
 
-export function Drain({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode | null {
+export function Drain({
+  machine,
+  scene,
+}: {
+  machine: MeshMachineView
+  scene: DashboardContext
+}): VNode | null {
   if (!scene.may.drain) return null
   const { nodeId: node, orders } = machine
   const on = !orders.maintenance
-  const run = (): Promise<string> => told('drain', { node, on }, (order) => `${orderText(order)}.`)
+  const run = (): Promise<string> =>
+    callAndDescribeResult('drain', { node, on }, (order) => `${orderText(order)}.`)
   const title = on ? 'Give it no new tasks. Running ones may finish.' : 'Give it tasks again.'
   return <ActionButton scene={scene} title={title} label={on ? 'Drain' : 'Resume'} of={node} run={run} />
 }
 
-export function StopLending({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode | null {
+export function StopLending({
+  machine,
+  scene,
+}: {
+  machine: MeshMachineView
+  scene: DashboardContext
+}): VNode | null {
   const { nodeId, self, remoteExecute } = machine
   if (!self || !remoteExecute || !scene.may.stopLending) return null
   const question = `Should ${nodeId} take no more tasks of other machines? Only \`populi lend on\` switches that on again.`
   const run = (): Promise<string> =>
-    told('stop-lending', {}, ({ lends, because }) =>
+    callAndDescribeResult('stop-lending', {}, ({ lends, because }) =>
       lends
         ? `The page cannot change this, because ${because.join(' and ')}.`
         : `${nodeId} takes no more tasks of other machines.`,
@@ -70,8 +85,9 @@ export function StopLending({ machine, scene }: { machine: MeshMachineView; scen
   return <ActionButton scene={scene} label="Stop lending" of={nodeId} question={question} run={run} />
 }
 
-export function SignOut({ scene }: { scene: Scene }): VNode {
+export function SignOut({ scene }: { scene: DashboardContext }): VNode {
   const question = 'Sign this browser out? `populi dashboard` signs it in again.'
-  const run = (): Promise<string> => told('sign-out', {}, () => 'This browser is signed out.')
+  const run = (): Promise<string> =>
+    callAndDescribeResult('sign-out', {}, () => 'This browser is signed out.')
   return <ActionButton scene={scene} label="Sign out" of="this browser" question={question} run={run} />
 }

@@ -2,16 +2,22 @@
 
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { counted, OLD_MS, shown, summaryOf, timeSince } from '../../overview/render/index.ts'
+import {
+  counted,
+  filterOverview,
+  METRICS_STALE_MS,
+  summaryOf,
+  timeSince,
+} from '../../overview/render/index.ts'
 import type { PageCalls } from '../spec.ts'
 import { SignOut } from './actions.tsx'
 import { Banners, ServerProblem } from './banners.tsx'
 import type { Failure } from './calls.ts'
-import { DIALOGS, refresh, useLive, useNow, useOpened } from './live.ts'
+import { DIALOGS, refresh, useHashRoute, useNow, usePolledCall } from './live.ts'
 import { Machines } from './machines.tsx'
 import { OnDemand } from './on-demand.tsx'
 import { Dialog, Sentence } from './parts.tsx'
-import type { Action, Scene } from './scene.ts'
+import type { Action, DashboardContext } from './scene.ts'
 import { Tasks } from './tasks.tsx'
 
 /** Long enough to read an error with its remedy. */
@@ -21,7 +27,7 @@ const VIEWS = ['Overview', 'Tasks', 'Schedules', 'Models'] as const
 
 /** @param refusal why the link with which the page was opened did not work. */
 export function App({ refusal }: { refusal: Failure | undefined }): VNode {
-  const { value, failure, heardAt } = useLive('look', {})
+  const { value, failure, heardAt } = usePolledCall('look', {})
   const isOut = failure?.code === 'page.signed_out'
   if (value !== undefined && !isOut) return <Mesh look={value} failure={failure} heardAt={heardAt} />
   return (
@@ -42,10 +48,10 @@ function Mesh({ look: state, failure, heardAt }: MeshProps): VNode {
   const { view } = state
   const now = useNow()
   const [filter, setFilter] = useState('')
-  const [opened, close] = useOpened()
+  const [opened, close] = useHashRoute()
   const { begin, question, notice } = useActions()
-  const isOld = failure !== undefined || now - heardAt >= OLD_MS
-  const scene: Scene = { ...state, begin, time: view.atUnixMs + (isOld ? 0 : now - heardAt) }
+  const isOld = failure !== undefined || now - heardAt >= METRICS_STALE_MS
+  const scene: DashboardContext = { ...state, begin, time: view.atUnixMs + (isOld ? 0 : now - heardAt) }
   const shownView = VIEWS.find((name) => name.toLowerCase() === opened.get('view')) ?? 'Overview'
   useEffect(() => {
     document.title = `Populi on ${view.node}`
@@ -118,8 +124,8 @@ function Navigation({ current }: { current: string }): VNode {
   )
 }
 
-function Overview({ filter, scene }: { filter: string; scene: Scene }): VNode {
-  const { machines, running, waiting, ended } = shown(scene.view, filter)
+function Overview({ filter, scene }: { filter: string; scene: DashboardContext }): VNode {
+  const { machines, running, waiting, ended } = filterOverview(scene.view, filter)
   const more = machines.reduce((sum, { moreTasks }) => sum + moreTasks, 0)
   const none = (text: string): string => (filter === '' ? text : 'No task matches.')
   return (
@@ -144,7 +150,7 @@ function Overview({ filter, scene }: { filter: string; scene: Scene }): VNode {
 }
 
 /** Asks for confirmation if an action needs it, and shows its result. */
-function useActions(): { begin: Scene['begin']; question: VNode | undefined; notice: VNode } {
+function useActions(): { begin: DashboardContext['begin']; question: VNode | undefined; notice: VNode } {
   const [asked, setAsked] = useState<Action>()
   const [result, setResult] = useState('')
   useEffect(() => {

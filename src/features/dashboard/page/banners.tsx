@@ -1,7 +1,7 @@
 /** The current problems and their remedies. */
 
 import type { VNode } from 'preact'
-import { capital, sentencesOf, shortName } from '../../../cli/render/index.ts'
+import { capitalizeFirst, formatErrorSentences, shortenGpuName } from '../../../cli/render/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
 import type { Failure } from './calls.ts'
 import { linkTo } from './live.ts'
@@ -31,13 +31,13 @@ function Banner({ node, subject, fault, remedy }: BannerView): VNode {
     <div class="banner yellow">
       <p>
         {node !== undefined && <a href={linkTo('machine', node)}>{node}</a>}
-        {subject !== undefined && `${node === undefined ? '' : ', '}${shortName(subject)}`}
+        {subject !== undefined && `${node === undefined ? '' : ', '}${shortenGpuName(subject)}`}
         {(node ?? subject) !== undefined && ': '}
         <Sentence text={fault} />
       </p>
       {remedy !== undefined && (
         <p class="dim">
-          <Sentence text={`${capital(remedy)}.`} />
+          <Sentence text={`${capitalizeFirst(remedy)}.`} />
         </p>
       )}
     </div>
@@ -49,7 +49,7 @@ export function ServerProblem({ failure }: { failure: Failure | undefined }): VN
   return (
     <div class="banner red" role="alert">
       <p>
-        <Sentence text={sentencesOf(failure)} />
+        <Sentence text={formatErrorSentences(failure)} />
       </p>
     </div>
   )

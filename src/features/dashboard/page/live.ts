@@ -32,7 +32,7 @@ interface Polling<Name extends keyof PageCalls> {
 export const refresh = (): void => void document.dispatchEvent(new Event(CHANGED))
 
 /** Polls while the tab is visible, so a hidden tab costs the mesh nothing. */
-export function useLive<Name extends keyof PageCalls>(
+export function usePolledCall<Name extends keyof PageCalls>(
   name: Name,
   asks: PageCalls[Name]['asks'],
   { pollMs = POLL_MS, timeoutMs = TIMEOUT_MS, isCostly, isFinal }: Polling<Name> = {},
@@ -91,7 +91,7 @@ export const linkTo = (kind: (typeof DIALOGS)[number], id: string): string =>
   `${viewHash() === '' ? '#' : `${viewHash()}&`}${kind}=${encodeURIComponent(id)}`
 
 /** The view and the open machine or task are kept in the URL, so that the back button of a phone works. */
-export function useOpened(): readonly [opened: URLSearchParams, close: () => void] {
+export function useHashRoute(): readonly [opened: URLSearchParams, close: () => void] {
   const [hash, setHash] = useState(location.hash)
   useLayoutEffect(() => {
     const follow = (): void => setHash(location.hash)

@@ -1,29 +1,35 @@
 /** The list of machines, with a line for each GPU and one for CPU, memory and disk. */
 
 import type { VNode } from 'preact'
-import { isTroubled, linkText, shortName } from '../../../cli/render/index.ts'
+import { hasLinkProblem, linkText, shortenGpuName } from '../../../cli/render/index.ts'
 import {
-  awayText,
+  formatNoGpuLabel,
+  formatOfflineStatus,
   type Gpu,
   gpuWork,
-  isThere,
+  isMachineOnline,
+  METRICS_STALE_MS,
   type Meter,
   machineNotices,
   machineWork,
   memoryText,
   metersOf,
-  noGpu,
-  OLD_MS,
 } from '../../overview/render/index.ts'
 import type { MeshMachineView } from '../../overview/spec.ts'
 import { Drain } from './actions.tsx'
 import { Chart, degrees, percent } from './chart.tsx'
 import { linkTo } from './live.ts'
 import { Tags } from './parts.tsx'
-import type { Scene } from './scene.ts'
+import type { DashboardContext } from './scene.ts'
 
-export function Machines({ machines, scene }: { machines: readonly MeshMachineView[]; scene: Scene }): VNode {
-  const ordered = [...machines.filter(isThere), ...machines.filter((one) => !isThere(one))]
+export function Machines({
+  machines,
+  scene,
+}: {
+  machines: readonly MeshMachineView[]
+  scene: DashboardContext
+}): VNode {
+  const ordered = [...machines.filter(isMachineOnline), ...machines.filter((one) => !isMachineOnline(one))]
   return (
     <section aria-label="Machines" class="wide">
       <h2>Machines</h2>
@@ -37,24 +43,24 @@ export function Machines({ machines, scene }: { machines: readonly MeshMachineVi
   )
 }
 
-export function placeOf(machine: MeshMachineView): string | undefined {
+export function describeMachineLink(machine: MeshMachineView): string | undefined {
   if (machine.self) return 'this machine'
-  return isThere(machine) ? linkText(machine) : awayText(machine)
+  return isMachineOnline(machine) ? linkText(machine) : formatOfflineStatus(machine)
 }
 
-function Machine({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode {
+function Machine({ machine, scene }: { machine: MeshMachineView; scene: DashboardContext }): VNode {
   const { nodeId, gpus, figures, status } = machine
-  const isAway = !isThere(machine)
-  const isOld = figures.from === 'told' && (figures.ageMs ?? 0) >= OLD_MS
-  const colour = isTroubled(machine) || status === 'suspect' ? 'yellow' : 'green'
+  const isAway = !isMachineOnline(machine)
+  const isOld = figures.from === 'told' && (figures.ageMs ?? 0) >= METRICS_STALE_MS
+  const colour = hasLinkProblem(machine) || status === 'suspect' ? 'yellow' : 'green'
   return (
     <li class={`machine${isAway || isOld ? ' old' : ''}`}>
       <div class="subject">
         <i class={`dot ${isAway ? 'hollow' : colour}`} />
         <a href={linkTo('machine', nodeId)}>{nodeId}</a>
-        <p class="dim">{placeOf(machine)}</p>
+        <p class="dim">{describeMachineLink(machine)}</p>
         {!isAway && gpus.length === 0 && (machine.others.length > 0 || status === 'legacy') && (
-          <p class="dim">{noGpu(machine)}</p>
+          <p class="dim">{formatNoGpuLabel(machine)}</p>
         )}
         <Tags spans={machineNotices(machine)} />
       </div>
@@ -90,12 +96,12 @@ export function Meters({ of }: { of: readonly Meter[] }): VNode {
   )
 }
 
-function GpuLine({ gpu, scene }: { gpu: Gpu; scene: Scene }): VNode {
+function GpuLine({ gpu, scene }: { gpu: Gpu; scene: DashboardContext }): VNode {
   const { name, hour, now, memoryMib, freeMib } = gpu
   const usedShare = (now?.usedMib ?? memoryMib - freeMib) / (memoryMib || 1)
   return (
     <div class="gpu">
-      <span class="name">{shortName(name)}</span>
+      <span class="name">{shortenGpuName(name)}</span>
       {hour && <Chart name="Load" values={hour.gpuPercent} max={100} text={percent} />}
       {now?.gpuPercent !== undefined && <b class="load">{percent(now.gpuPercent)}</b>}
       {now?.temperatureC !== undefined && <span class="heat">{degrees(now.temperatureC)}</span>}

@@ -13,7 +13,7 @@ export interface Action {
 }
 
 /** The context that every component of the page gets. */
-export type Scene = PageCalls['look']['gets'] & {
+export type DashboardContext = PageCalls['look']['gets'] & {
   /** The current time by the node's clock. It stops while the view is stale. */
   readonly time: number
   readonly begin: (action: Action) => void

@@ -2,12 +2,12 @@
 
 import type { VNode } from 'preact'
 import { ago, stateColour } from '../../../cli/render/index.ts'
-import { progress, waitingReasons } from '../../overview/render/index.ts'
+import { formatTaskProgress, waitingReasons } from '../../overview/render/index.ts'
 import type { MeshTaskView } from '../../overview/spec.ts'
 import { Stop } from './actions.tsx'
 import { linkTo } from './live.ts'
 import { Sentence } from './parts.tsx'
-import type { Scene } from './scene.ts'
+import type { DashboardContext } from './scene.ts'
 
 interface TasksProps {
   readonly title: string
@@ -15,7 +15,7 @@ interface TasksProps {
   /** The placeholder for an empty list. Without it, an empty list is left out. */
   readonly none?: string | undefined
   readonly isWide?: boolean
-  readonly scene: Scene
+  readonly scene: DashboardContext
 }
 
 export function Tasks({ title, tasks, none, isWide = false, scene }: TasksProps): VNode | null {
@@ -37,7 +37,7 @@ export function Tasks({ title, tasks, none, isWide = false, scene }: TasksProps)
   )
 }
 
-function Task({ task, scene }: { task: MeshTaskView; scene: Scene }): VNode {
+function Task({ task, scene }: { task: MeshTaskView; scene: DashboardContext }): VNode {
   const { view, time } = scene
   const { taskId, name, state, submitter, typedOn = submitter, now, sinceUnixMs } = task
   return (
@@ -46,7 +46,7 @@ function Task({ task, scene }: { task: MeshTaskView; scene: Scene }): VNode {
         <i class={`dot ${state === 'queued' ? 'hollow' : stateColour(state)}`} />
         <a href={linkTo('task', taskId)}>{name}</a>
         <p class="dim">
-          {view.ended.includes(task) ? `${now}, ${ago(time - sinceUnixMs)}` : progress(task, time)}
+          {view.ended.includes(task) ? `${now}, ${ago(time - sinceUnixMs)}` : formatTaskProgress(task, time)}
           {typedOn !== view.node && `, from ${typedOn}`}
         </p>
         {state === 'queued' && <Reasons of={waitingReasons(task, view)} />}

@@ -4,7 +4,7 @@ import { BlockList, isIPv6 } from 'node:net'
 import type { AddressTrialView, FirewallView, TailscaleOptions, TailscaleView } from '../spec.ts'
 
 /** The known firewall and Tailscale settings of the unreachable machine. */
-export interface Barriers {
+export interface NetworkFilterSettings {
   readonly node: string
   readonly firewall: FirewallView | undefined
   readonly tailscale: TailscaleOptions | undefined
@@ -18,13 +18,13 @@ export interface Cause {
 
 type Trial = Pick<AddressTrialView, 'host' | 'port' | 'isTailscale'>
 
-export function causesOf(
+export function findUnreachableCauses(
   trial: Trial,
-  barriers: Barriers,
+  barriers: NetworkFilterSettings,
   routers: TailscaleView['routers'],
 ): readonly Cause[] {
   const { node, firewall, tailscale } = barriers
-  const command = openPort(firewall, trial.port)
+  const command = formatOpenPortCommand(firewall, trial.port)
   const wall: readonly Cause[] =
     command === undefined
       ? []
@@ -54,7 +54,7 @@ export function causesOf(
 
 function tailnetCauses(
   port: number,
-  { node, tailscale }: Barriers,
+  { node, tailscale }: NetworkFilterSettings,
   wall: readonly Cause[],
 ): readonly Cause[] {
   const shields: Cause = {
@@ -71,7 +71,10 @@ function tailnetCauses(
 }
 
 /** Formats the cause and remedy of a finding. If any cause is certain, the uncertain ones are omitted. */
-export function explain(causes: readonly Cause[]): { readonly cause: string; readonly remedy: string } {
+export function formatCauseAndRemedy(causes: readonly Cause[]): {
+  readonly cause: string
+  readonly remedy: string
+} {
   const certain = causes.filter(({ likelihood }) => likelihood === 'certain')
   const named = certain.length > 0 ? certain : causes
   const texts = [...new Set(named.map(({ text }) => text))]
@@ -104,7 +107,7 @@ function contains(network: string, host: string): boolean {
 type Protocol = 'tcp' | 'udp'
 
 /** The command that opens a port. `undefined` unless the machine is known to have a firewall. */
-export function openPort(
+export function formatOpenPortCommand(
   firewall: FirewallView | undefined,
   port: number,
   protocol: Protocol = 'tcp',

@@ -5,22 +5,22 @@ import { CodedError } from '../../../base/index.ts'
 import {
   addCommand,
   type Cli,
+  captureLocalGpus,
   EXIT_FAILED,
-  gpuCaptureOf,
   userOf,
   withLocalAdvice,
   writeNewJson,
 } from '../../../cli/index.ts'
-import { ago, listed, printable, sentencesOf } from '../../../cli/render/index.ts'
+import { ago, formatErrorSentences, joinWithAnd, printable } from '../../../cli/render/index.ts'
 import type { StatusView } from '../../../node/control/index.ts'
 import { isWsl } from '../../../os/index.ts'
 import { sleepRuleAdvice } from '../polkit-rules.ts'
 import { DOCTOR_CALLS, type ExaminedMember } from '../spec.ts'
-import { type Facts, type Finding, findingOf } from './finding.ts'
-import { findingsOf } from './findings.ts'
+import { type DoctorFacts, type Finding, findingFromError } from './finding.ts'
+import { collectFindings } from './findings.ts'
 import { deniedFolderNotices } from './owner-advice.ts'
-import { isAway, isRunning, refusingTrial, relayOf } from './path-findings.ts'
-import { findingsOfWsl, wslNotices } from './wsl-findings.ts'
+import { findRefusedProbe, isRunning, mayBeOnOtherNetwork, relayOf } from './path-findings.ts'
+import { checkWslMachine, wslNotices } from './wsl-findings.ts'
 
 const LEADER_POLLS = 10
 const LEADER_POLL_MS = 500
@@ -58,17 +58,17 @@ async function writeReport(
   cli: Cli,
   path: string,
   { findings }: Diagnosis,
-  facts: Facts | undefined,
+  facts: DoctorFacts | undefined,
 ): Promise<void> {
-  const { reportOf } = await import('./report.ts')
+  const { buildDoctorReport } = await import('./report.ts')
   // Unreadable settings are already a finding and must not prevent the report.
-  const gpus = await gpuCaptureOf(cli).catch((thrown: unknown) => {
+  const gpus = await captureLocalGpus(cli).catch((thrown: unknown) => {
     if (!(thrown instanceof CodedError)) throw thrown
   })
-  await writeNewJson(cli, '--report', path, { ...reportOf(findings, facts), gpus })
+  await writeNewJson(cli, '--report', path, { ...buildDoctorReport(findings, facts), gpus })
 }
 
-async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis & { facts?: Facts }> {
+async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis & { facts?: DoctorFacts }> {
   let status: StatusView
   try {
     status = await cli.client.status()
@@ -89,13 +89,20 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis 
   }
   const facts =
     status.authority.leader === first.status.authority.leader ? first : await examine(cli, about, status)
-  const { flawInSettings } = await import('../node/at-rest.ts')
-  const flaw = flawInSettings(cli.dataDir, cli.features)
-  const findings = [...findingsOf(facts), ...(flaw === undefined ? [] : [findingOf(status.nodeId, flaw)])]
+  const { findSettingsError } = await import('../node/at-rest.ts')
+  const flaw = findSettingsError(cli.dataDir, cli.features)
+  const findings = [
+    ...collectFindings(facts),
+    ...(flaw === undefined ? [] : [findingFromError(status.nodeId, flaw)]),
+  ]
   return { findings, checked: checkedText(facts), notes: noticesOf(facts, findings), facts }
 }
 
-async function examine(cli: Cli, about: string | undefined, status: Facts['status']): Promise<Facts> {
+async function examine(
+  cli: Cli,
+  about: string | undefined,
+  status: DoctorFacts['status'],
+): Promise<DoctorFacts> {
   const [nodes, examined, service, switched] = await Promise.all([
     cli.client.nodes(),
     cli.clientOf(DOCTOR_CALLS).doctor({ node: about }),
@@ -119,27 +126,27 @@ async function examine(cli: Cli, about: string | undefined, status: Facts['statu
 /** Reports the underlying cause instead of "no node is running", because the cause needs a different fix. */
 async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
   const here = 'this machine'
-  if (error.code !== 'node.not_running') return findingOf(here, await withLocalAdvice(cli, error))
+  if (error.code !== 'node.not_running') return findingFromError(here, await withLocalAdvice(cli, error))
   const service = await serviceOf(cli)
   if (typeof service === 'object' && service.failure !== undefined) {
     const next = 'correct the cause, then run `populi service install` again'
     const details = { reason: service.failure, next, log: service.log }
-    return findingOf(here, new CodedError('service.not_started', details))
+    return findingFromError(here, new CodedError('service.not_started', details))
   }
-  const { blockerAtRest } = await import('../node/at-rest.ts')
-  const blocker = (await blockerAtRest(cli.dataDir, cli.features)) ?? error
-  return findingOf(here, await withLocalAdvice(cli, CodedError.fromShape(blocker)))
+  const { findStartupBlocker } = await import('../node/at-rest.ts')
+  const blocker = (await findStartupBlocker(cli.dataDir, cli.features)) ?? error
+  return findingFromError(here, await withLocalAdvice(cli, CodedError.fromShape(blocker)))
 }
 
 /** These are the likeliest reasons why no node runs under WSL2. */
 async function wslFindingsAtRest(): Promise<readonly Finding[]> {
   if (!isWsl()) return []
-  const { askWsl } = await import('../node/wsl.ts')
-  return findingsOfWsl({ ...(await askWsl()), node: 'this machine', trials: [] })
+  const { readWslSettings } = await import('../node/wsl.ts')
+  return checkWslMachine({ ...(await readWslSettings()), node: 'this machine', trials: [] })
 }
 
 /** Ignores a service that uses another data directory, because it runs a different node. */
-async function serviceOf({ deps, dataDir }: Cli): Promise<Facts['service']> {
+async function serviceOf({ deps, dataDir }: Cli): Promise<DoctorFacts['service']> {
   if (deps.service.blocker() !== undefined) return undefined
   const view = await deps.service.status()
   if (view === undefined) return 'none'
@@ -148,7 +155,7 @@ async function serviceOf({ deps, dataDir }: Cli): Promise<Facts['service']> {
 
 function renderDiagnosis({ display: { paint } }: Cli, { findings, checked, notes }: Diagnosis): string {
   const problems = findings.map(
-    (one) => `${paint('red', printable(one.node))}: ${printable(sentencesOf(one))}\n`,
+    (one) => `${paint('red', printable(one.node))}: ${printable(formatErrorSentences(one))}\n`,
   )
   const result = findings.length === 0 ? [`${paint('green', 'Nothing is wrong.')}\n`] : []
   return [
@@ -159,10 +166,10 @@ function renderDiagnosis({ display: { paint } }: Cli, { findings, checked, notes
   ].join('')
 }
 
-const namesOf = (members: readonly ExaminedMember[]): string => listed(members.map(({ node }) => node))
+const namesOf = (members: readonly ExaminedMember[]): string => joinWithAnd(members.map(({ node }) => node))
 
 /** Lists what was checked, so that "nothing is wrong" means something. */
-function checkedText({ examined, about, status }: Facts): readonly string[] {
+function checkedText({ examined, about, status }: DoctorFacts): readonly string[] {
   const both = examined.members.filter(({ back }) => back !== undefined)
   const close = examined.members.some(({ machine }) => machine !== undefined)
   return [
@@ -176,7 +183,7 @@ function checkedText({ examined, about, status }: Facts): readonly string[] {
   ]
 }
 
-function noticesOf(facts: Facts, findings: readonly Finding[]): readonly string[] {
+function noticesOf(facts: DoctorFacts, findings: readonly Finding[]): readonly string[] {
   const cautions = (facts.examined.cautions ?? []).map((caution) => `Warning: ${caution}.`)
   const unchecked = facts.isMeshOff
     ? ['The switch `mesh` is off, so the other machines were not checked.']
@@ -191,7 +198,7 @@ function noticesOf(facts: Facts, findings: readonly Finding[]): readonly string[
   ]
 }
 
-function relayNotices(facts: Facts, findings: readonly Finding[]): readonly string[] {
+function relayNotices(facts: DoctorFacts, findings: readonly Finding[]): readonly string[] {
   if (findings.some(({ code }) => code === 'tailscale.relayed')) return []
   return facts.nodes.flatMap((view) =>
     relayOf(facts, view) === undefined
@@ -200,7 +207,7 @@ function relayNotices(facts: Facts, findings: readonly Finding[]): readonly stri
   )
 }
 
-function permissionNotices({ examined, status }: Facts): readonly string[] {
+function permissionNotices({ examined, status }: DoctorFacts): readonly string[] {
   return [{ node: status.nodeId, machine: examined.machine }, ...examined.members].flatMap(
     ({ node, machine }) => {
       if (machine === undefined) return []
@@ -212,7 +219,7 @@ function permissionNotices({ examined, status }: Facts): readonly string[] {
 }
 
 /** Reports each network card's wake-on-LAN state. A disabled card is also a finding, unless another card can wake the machine. */
-function wakeNotices({ examined, status }: Facts): readonly string[] {
+function wakeNotices({ examined, status }: DoctorFacts): readonly string[] {
   return [{ node: status.nodeId, machine: examined.machine }, ...examined.members].flatMap(
     ({ node, machine }) =>
       (machine?.wake?.cards ?? []).map(({ name, state }) => {
@@ -224,7 +231,7 @@ function wakeNotices({ examined, status }: Facts): readonly string[] {
   )
 }
 
-function uncheckedText(facts: Facts, findings: readonly Finding[]): readonly string[] {
+function uncheckedText(facts: DoctorFacts, findings: readonly Finding[]): readonly string[] {
   const { examined, nodes } = facts
   const isTravelling = nodes.some(({ self, isLaptop }) => self && isLaptop)
   return examined.members.flatMap((member) => {
@@ -233,13 +240,13 @@ function uncheckedText(facts: Facts, findings: readonly Finding[]): readonly str
     if (view !== undefined && !isRunning({ view, member })) {
       if (findings.some((one) => one.node === node && /^(node|path|tailscale)\./.test(one.code))) return []
       const isMobile = view.isLaptop === true || isTravelling
-      if (refusingTrial(member) !== undefined && !isMobile)
+      if (findRefusedProbe(member) !== undefined && !isMobile)
         return [`The node of ${node} is stopped, so it was not checked.`]
       if (member.tailnet?.isOnline === true)
         return [`${node} is online in the tailnet, but its node does not answer, so it was not checked.`]
       const seen = view.lastSeenAgoMs === undefined ? '' : ` (seen ${ago(view.lastSeenAgoMs)})`
       const guesses = member.there.flatMap(({ host, isGuess }) => (isGuess ? host : []))
-      const tried = guesses.length === 0 ? '' : ` It does not answer at ${listed(guesses)} either.`
+      const tried = guesses.length === 0 ? '' : ` It does not answer at ${joinWithAnd(guesses)} either.`
       const advice = isTravelling
         ? ` If it is on, \`populi up --peer-address ${node}=ADDRESS\` says where it is.`
         : ''
@@ -247,7 +254,7 @@ function uncheckedText(facts: Facts, findings: readonly Finding[]): readonly str
         `${node} is off${isMobile ? ' or out of reach' : ''}${seen}, so it was not checked.${tried}${advice}`,
       ]
     }
-    if (view !== undefined && isAway(facts, { view, member }))
+    if (view !== undefined && mayBeOnOtherNetwork(facts, { view, member }))
       return [`${node} is running, but cannot be reached from this network, so it was not checked.`]
     if (!isTooOld) return []
     const version = view?.version ?? 'of an unknown version'

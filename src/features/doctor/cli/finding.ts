@@ -4,7 +4,7 @@ import type { NodeView, StatusView } from '../../../node/control/index.ts'
 import type { DoctorView, ExaminedMember } from '../spec.ts'
 
 /** The input from which the findings about a running node and its mesh are derived. */
-export interface Facts {
+export interface DoctorFacts {
   readonly status: StatusView
   readonly nodes: readonly NodeView[]
   readonly examined: DoctorView
@@ -20,7 +20,7 @@ export interface Facts {
 }
 
 /** This machine and another one. */
-export interface Pair {
+export interface MachinePair {
   readonly self: string
   readonly member: ExaminedMember
   readonly view: NodeView
@@ -39,9 +39,9 @@ export interface Finding {
 }
 
 export const finding = (node: string, code: ErrorCode, details: ErrorDetails = {}): Finding =>
-  findingOf(node, new CodedError(code, details))
+  findingFromError(node, new CodedError(code, details))
 
-export const findingOf = (
+export const findingFromError = (
   node: string,
   { code, message, hint }: { readonly code: string; readonly message: string; readonly hint: string },
 ): Finding => ({ code, node, message, hint })

@@ -1,12 +1,12 @@
 /** Turns the facts about a running node and its mesh into findings, the worst first. */
 
 import { REASONS } from '../../../base/index.ts'
-import { clocksText, listed } from '../../../cli/render/index.ts'
+import { formatNodeClockSkews, joinWithAnd } from '../../../cli/render/index.ts'
 import type { WakeCheck } from '../../wake/spec.ts'
-import { allowSleepLock, allowSuspend } from '../polkit-rules.ts'
+import { sleepLockRuleCommand, suspendRuleCommand } from '../polkit-rules.ts'
 import type { MachineView } from '../spec.ts'
-import { type Facts, type Finding, finding, findingOf } from './finding.ts'
-import { withMacs } from './macos-findings.ts'
+import { type DoctorFacts, type Finding, finding, findingFromError } from './finding.ts'
+import { adaptFindingsToMacos } from './macos-findings.ts'
 import { pathFindings } from './path-findings.ts'
 import { wslFindings } from './wsl-findings.ts'
 
@@ -14,15 +14,15 @@ const DAY_MS = 24 * 3_600_000
 /** Two weeks leave time to react, even during a holiday. */
 const KEY_NOTICE_DAYS = 14
 
-export function findingsOf(facts: Facts): readonly Finding[] {
+export function collectFindings(facts: DoctorFacts): readonly Finding[] {
   const { status, examined, about } = facts
   const memberMachine = examined.members.find(({ node }) => node === about)?.machine
   // The other machines are not to blame when this one has closed its connections.
   const isAway = facts.isMeshOff || examined.warnings.some(({ code }) => code === 'absence.away')
   const examinedHere = [
     ...(isAway ? [] : leaderFindings(facts)),
-    ...examined.warnings.map((warning) => findingOf(status.nodeId, warning)),
-    ...(isAway ? [] : withMacs(facts, pathFindings(facts))),
+    ...examined.warnings.map((warning) => findingFromError(status.nodeId, warning)),
+    ...(isAway ? [] : adaptFindingsToMacos(facts, pathFindings(facts))),
     ...wslFindings(facts),
     ...memberKeyFindings(facts),
     ...clockFindings(facts),
@@ -37,7 +37,7 @@ export function findingsOf(facts: Facts): readonly Finding[] {
 /** Problem codes that are skipped in the node's status, because the doctor has more detailed checks for them. */
 const EXAMINED = /^(authority\.|clock\.|link_)/
 
-function problemFindings({ status, about }: Facts, found: readonly Finding[]): readonly Finding[] {
+function problemFindings({ status, about }: DoctorFacts, found: readonly Finding[]): readonly Finding[] {
   return (status.problems ?? []).flatMap(({ code, node = status.nodeId, subject, fault, remedy }) => {
     const isFound = found.some(
       (one) => (one.code === code && one.node === node) || fault.startsWith(one.message),
@@ -51,7 +51,7 @@ function problemFindings({ status, about }: Facts, found: readonly Finding[]): r
   })
 }
 
-function leaderFindings({ status, nodes }: Facts): readonly Finding[] {
+function leaderFindings({ status, nodes }: DoctorFacts): readonly Finding[] {
   const { leader, voters } = status.authority
   if (leader !== undefined) return []
   const isThere = (name: string): boolean =>
@@ -59,21 +59,23 @@ function leaderFindings({ status, nodes }: Facts): readonly Finding[] {
   const missing = voters.filter((name) => !isThere(name))
   if (2 * missing.length < voters.length || missing.length === 0)
     return [finding(status.nodeId, 'authority.no_leader')]
-  const details = { missing: listed(missing), count: voters.length }
+  const details = { missing: joinWithAnd(missing), count: voters.length }
   return [finding(status.nodeId, 'authority.voters_missing', details)]
 }
 
-function clockFindings({ status, nodes, about }: Facts): readonly Finding[] {
+function clockFindings({ status, nodes, about }: DoctorFacts): readonly Finding[] {
   const isHere = (name: string): boolean =>
     nodes.some(({ nodeId, status: state }) => nodeId === name && state === 'alive')
   const apart = (status.clocksApart ?? []).filter(({ node }) =>
     about === undefined ? isHere(node) : node === about,
   )
-  return apart.length === 0 ? [] : [finding(status.nodeId, 'clock.apart', { clocks: clocksText(apart) })]
+  return apart.length === 0
+    ? []
+    : [finding(status.nodeId, 'clock.apart', { clocks: formatNodeClockSkews(apart) })]
 }
 
 function machineFindings(
-  { nodes, nowUnixMs }: Facts,
+  { nodes, nowUnixMs }: DoctorFacts,
   node: string,
   { dataDir, isDiskFull, tailscale, sleepLockDeniedTo: user, wake }: MachineView,
 ): readonly Finding[] {
@@ -85,7 +87,7 @@ function machineFindings(
     ...(isDiskFull ? [finding(node, 'store.full', { path: dataDir })] : []),
     ...reasons.map((code) => {
       const { sentence: message, hint } = REASONS[code]
-      return findingOf(node, { code, message, hint })
+      return findingFromError(node, { code, message, hint })
     }),
     ...(tailscale?.state === undefined ? [] : [stoppedTailscale(node, tailscale.state, days)]),
     ...(days < KEY_NOTICE_DAYS && tailscale?.state === undefined
@@ -93,13 +95,13 @@ function machineFindings(
       : []),
     ...(user === undefined
       ? []
-      : [finding(node, 'sleep.lock_denied', { node, user, command: allowSleepLock(user, dataDir) })]),
+      : [finding(node, 'sleep.lock_denied', { node, user, command: sleepLockRuleCommand(user, dataDir) })]),
     ...(wake === undefined ? [] : wakeFindings(node, wake)),
   ]
 }
 
 /** Reports the expiring Tailscale keys of other machines, because nobody may be checking an unattended machine. */
-function memberKeyFindings({ examined, nowUnixMs }: Facts): readonly Finding[] {
+function memberKeyFindings({ examined, nowUnixMs }: DoctorFacts): readonly Finding[] {
   return examined.members.flatMap(({ node, tailnet, machine }) => {
     const days = Math.floor(((tailnet?.keyExpiresUnixMs ?? Number.POSITIVE_INFINITY) - nowUnixMs) / DAY_MS)
     if (days >= KEY_NOTICE_DAYS || machine?.tailscale !== undefined) return []
@@ -121,13 +123,13 @@ function wakeFindings(node: string, { cards, suspendDeniedTo: user }: WakeCheck)
     ...off.map(({ name: card }) => finding(node, 'wake.card_off', { node, card })),
     ...(user === undefined
       ? []
-      : [finding(node, 'wake.suspend_denied', { node, user, command: allowSuspend(user) })]),
+      : [finding(node, 'wake.suspend_denied', { node, user, command: suspendRuleCommand(user) })]),
   ]
 }
 
 const isReason = (code: string): code is keyof typeof REASONS => Object.hasOwn(REASONS, code)
 
-function serviceFindings({ service, status, user }: Facts): readonly Finding[] {
+function serviceFindings({ service, status, user }: DoctorFacts): readonly Finding[] {
   if (service === undefined) return []
   if (service === 'none') return [finding(status.nodeId, 'service.absent')]
   if (service.startsAtBoot) return []

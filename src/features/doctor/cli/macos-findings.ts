@@ -1,7 +1,7 @@
 /** Adapts network path findings to Macs, which lack the Linux tools and can be denied access to the local network. */
 
-import { listed } from '../../../cli/render/index.ts'
-import { type Facts, type Finding, finding } from './finding.ts'
+import { joinWithAnd } from '../../../cli/render/index.ts'
+import { type DoctorFacts, type Finding, finding } from './finding.ts'
 import { isRunning } from './path-findings.ts'
 
 const FIREWALL = 'allow incoming connections for `node` under System Settings > Network > Firewall > Options'
@@ -15,7 +15,7 @@ const HINTS: Readonly<Record<string, string>> = {
   'tailscale.relayed': 'run `tailscale netcheck`, which shows what is in the way',
 }
 
-export function withMacs(facts: Facts, found: readonly Finding[]): readonly Finding[] {
+export function adaptFindingsToMacos(facts: DoctorFacts, found: readonly Finding[]): readonly Finding[] {
   const macs = facts.nodes.flatMap(({ nodeId, runsNoCommands }): string | [] =>
     runsNoCommands ? nodeId : [],
   )
@@ -34,7 +34,7 @@ export const LOCAL_NETWORK = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/
  * macOS returns EHOSTUNREACH to a program that may not use the local network; launch daemons are exempt. A machine that is off causes the
  * same error, so machines not known to be running count only if no other machine is.
  */
-function deniedNetwork({ examined, nodes, service, status }: Facts): Finding | undefined {
+function deniedNetwork({ examined, nodes, service, status }: DoctorFacts): Finding | undefined {
   if (typeof service === 'object' && service.pid === status.pid) return undefined
   const members = examined.members.map((member) => {
     const view = nodes.find(({ nodeId }) => nodeId === member.node)
@@ -45,5 +45,8 @@ function deniedNetwork({ examined, nodes, service, status }: Facts): Finding | u
   const suspects = members.some(({ runs }) => runs) ? members.filter(({ runs }) => runs) : members
   const others = suspects.flatMap(({ node, outcomes }) => (outcomes.length > 0 ? node : []))
   if (others.length === 0) return undefined
-  return finding(status.nodeId, 'path.local_network_denied', { node: status.nodeId, others: listed(others) })
+  return finding(status.nodeId, 'path.local_network_denied', {
+    node: status.nodeId,
+    others: joinWithAnd(others),
+  })
 }

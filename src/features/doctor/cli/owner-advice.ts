@@ -1,7 +1,7 @@
 /** Checks run by `populi up` and `populi lend on`, while the owner is present, for faults that would otherwise show much later. */
 import { CodedError } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
-import { listed, printable } from '../../../cli/render/index.ts'
+import { joinWithAnd, printable } from '../../../cli/render/index.ts'
 import { isMacos } from '../../../os/index.ts'
 import { sleepRuleAdvice } from '../polkit-rules.ts'
 import { DOCTOR_CALLS, type MachineView } from '../spec.ts'
@@ -21,8 +21,8 @@ export async function adviseOwner(cli: Cli, lends: boolean): Promise<readonly st
 }
 
 async function sleepLockNotices({ dataDir, features }: Cli): Promise<readonly string[]> {
-  const { configAtRest } = await import('../../../node/config/index.ts')
-  if (!configAtRest(dataDir, features).keepsAwake) return []
+  const { loadOfflineConfig } = await import('../../../node/config/index.ts')
+  if (!loadOfflineConfig(dataDir, features).keepsAwake) return []
   const missing = await (await import('../node/sleep-lock.ts')).findMissingRule(dataDir)
   return missing === undefined ? [] : [`Warning: ${sleepRuleAdvice(missing.user, dataDir)}`]
 }
@@ -33,7 +33,7 @@ export function deniedFolderNotices(node: string, { deniedFolders }: MachineView
   const { names, program } = deniedFolders
   return [
     printable(
-      `Warning: macOS keeps the node of ${node} out of ${listed(names)}, so --files and \`populi cp\` fail there. Use a folder such as ~/code, or add ${program} under System Settings > Privacy & Security > Full Disk Access, and run \`populi service restart\`.`,
+      `Warning: macOS keeps the node of ${node} out of ${joinWithAnd(names)}, so --files and \`populi cp\` fail there. Use a folder such as ~/code, or add ${program} under System Settings > Privacy & Security > Full Disk Access, and run \`populi service restart\`.`,
     ),
   ]
 }

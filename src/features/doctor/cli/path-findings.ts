@@ -1,16 +1,23 @@
 /** Finds network problems between this machine and the others, from the probes of both ends. */
 
-import { listed } from '../../../cli/render/index.ts'
+import { joinWithAnd } from '../../../cli/render/index.ts'
 import type { AddressTrialView } from '../spec.ts'
-import { type Barriers, type Cause, causesOf, explain, openPort, routerOf } from './causes.ts'
-import { type Facts, type Finding, finding, type Pair } from './finding.ts'
+import {
+  type Cause,
+  findUnreachableCauses,
+  formatCauseAndRemedy,
+  formatOpenPortCommand,
+  type NetworkFilterSettings,
+  routerOf,
+} from './causes.ts'
+import { type DoctorFacts, type Finding, finding, type MachinePair } from './finding.ts'
 
-export function pathFindings(facts: Facts): readonly Finding[] {
-  const pairs = facts.examined.members.flatMap((member): readonly Pair[] => {
+export function pathFindings(facts: DoctorFacts): readonly Finding[] {
+  const pairs = facts.examined.members.flatMap((member): readonly MachinePair[] => {
     const view = facts.nodes.find(({ nodeId }) => nodeId === member.node)
     return view === undefined ? [] : [{ self: facts.status.nodeId, member, view }]
   })
-  const needsTailscale = ({ member }: Pair): boolean =>
+  const needsTailscale = ({ member }: MachinePair): boolean =>
     member.back === undefined && member.there.some(({ isTailscale }) => isTailscale)
   const self = facts.status.nodeId
   if (facts.examined.isTailscaleStopped === true && pairs.some(needsTailscale))
@@ -29,16 +36,16 @@ export function pathFindings(facts: Facts): readonly Finding[] {
 }
 
 /** An isolated node suspects its peers for minutes (ADR 0010), so a suspect peer counts as running only if it is reachable. */
-export const isRunning = (pair: Pick<Pair, 'view' | 'member'>): boolean =>
+export const isRunning = (pair: Pick<MachinePair, 'view' | 'member'>): boolean =>
   pair.view.status === 'alive' || (pair.view.status === 'suspect' && !isCutOff(pair))
 
-const trialsOf = ({ member }: Pair): readonly AddressTrialView[] => [
+const trialsOf = ({ member }: MachinePair): readonly AddressTrialView[] => [
   ...member.there,
   ...(member.back?.trials ?? []),
 ]
 
 /** One finding per interface, because all machines behind an interface share the cause. */
-function longMessagesLost(pairs: readonly Pair[]): readonly Finding[] {
+function longMessagesLost(pairs: readonly MachinePair[]): readonly Finding[] {
   const lossy = pairs.filter((pair) => trialsOf(pair).some(isLossy))
   const names = new Set(lossy.map((pair) => interfaceOf(pair)?.name ?? ''))
   return [...names].flatMap((name) => {
@@ -52,8 +59,8 @@ function longMessagesLost(pairs: readonly Pair[]): readonly Finding[] {
     const keep = /^wg/.test(device)
       ? `, and write \`MTU = ${smaller}\` below [Interface] in /etc/wireguard/${device}.conf to keep it`
       : ', and set the same MTU in the settings of that network to keep it'
-    const machines = listed([first.self, ...others])
-    const mesh = { node: first.self, others: listed(others), machines }
+    const machines = joinWithAnd([first.self, ...others])
+    const mesh = { node: first.self, others: joinWithAnd(others), machines }
     const details = { ...mesh, interface: device, mtu, smaller, keep }
     return [finding(first.self, 'path.long_lost', details)]
   })
@@ -66,7 +73,7 @@ const MTU_STEP = 100
 const isLossy = ({ outcome }: AddressTrialView): boolean => outcome === 'long_lost'
 
 /** The local interface, or the peer's interface if only the peer's long messages are lost. */
-const interfaceOf = (pair: Pair): AddressTrialView['via'] =>
+const interfaceOf = (pair: MachinePair): AddressTrialView['via'] =>
   (pair.member.there.find(isLossy) ?? trialsOf(pair).find(isLossy))?.via
 
 const FAILED: ReadonlySet<AddressTrialView['outcome']> = new Set(['silent', 'refused', 'no_route'])
@@ -74,10 +81,10 @@ const blockedAmong = (trials: readonly AddressTrialView[]): readonly AddressTria
   trials.filter(({ isNear, isGuess, outcome }) => isNear && isGuess !== true && FAILED.has(outcome))
 
 /** Two machines in one network should reach each other there in both directions. */
-function connections(facts: Facts, pairs: readonly Pair[]): readonly Finding[] {
+function connections(facts: DoctorFacts, pairs: readonly MachinePair[]): readonly Finding[] {
   const blockedPairs = pairs.flatMap((pair): readonly BlockedPair[] => {
     // Without an answer from the peer, a laptop cannot know whether both are on the same network.
-    if (isAway(facts, pair)) return []
+    if (mayBeOnOtherNetwork(facts, pair)) return []
     const [there] = blockedAmong(pair.member.there)
     const [back] = blockedAmong(pair.member.back?.trials ?? [])
     return there === undefined && back === undefined && !isCutOff(pair) ? [] : [{ pair, there, back }]
@@ -96,7 +103,10 @@ function connections(facts: Facts, pairs: readonly Pair[]): readonly Finding[] {
 }
 
 /** Whether the peer may be on another network: one machine is a laptop, the peer is silent, and no Tailscale address is blocked. */
-export const isAway = (facts: Facts, { view, member }: Pick<Pair, 'view' | 'member'>): boolean =>
+export const mayBeOnOtherNetwork = (
+  facts: DoctorFacts,
+  { view, member }: Pick<MachinePair, 'view' | 'member'>,
+): boolean =>
   (travels(facts) || view.isLaptop === true) &&
   member.back === undefined &&
   !member.isTooOld &&
@@ -105,34 +115,36 @@ export const isAway = (facts: Facts, { view, member }: Pick<Pair, 'view' | 'memb
 
 /** A pair with the first failed probe of a same-network address in each direction. */
 interface BlockedPair {
-  readonly pair: Pair
+  readonly pair: MachinePair
   readonly there: AddressTrialView | undefined
   readonly back: AddressTrialView | undefined
 }
 
 /** Whether this node cannot reach the peer. If the peer is `alive`, other nodes still reach it. */
-const isCutOff = ({ view, member }: Pick<Pair, 'view' | 'member'>): boolean =>
+const isCutOff = ({ view, member }: Pick<MachinePair, 'view' | 'member'>): boolean =>
   view.link?.path === undefined &&
   member.back === undefined &&
   !member.isTooOld &&
   !member.there.some(({ outcome }) => outcome === 'works')
 
-const barriersHere = ({ status, examined }: Facts): Barriers => ({
+const barriersHere = ({ status, examined }: DoctorFacts): NetworkFilterSettings => ({
   node: status.nodeId,
   firewall: examined.firewall,
   tailscale: examined.machine.tailscale?.options,
 })
 
-const barriersThere = ({ member: { node, back } }: Pair): Barriers => ({
+const barriersThere = ({ member: { node, back } }: MachinePair): NetworkFilterSettings => ({
   node,
   firewall: back?.firewall,
   tailscale: back?.tailscale,
 })
 
-const causesAt = ({ examined }: Facts, ...at: [Parameters<typeof causesOf>[0], Barriers]): readonly Cause[] =>
-  causesOf(...at, examined.machine.tailscale?.routers)
+const causesAt = (
+  { examined }: DoctorFacts,
+  ...at: [Parameters<typeof findUnreachableCauses>[0], NetworkFilterSettings]
+): readonly Cause[] => findUnreachableCauses(...at, examined.machine.tailscale?.routers)
 
-function apartFinding(facts: Facts, { pair, there, back }: BlockedPair): Finding {
+function apartFinding(facts: DoctorFacts, { pair, there, back }: BlockedPair): Finding {
   const { self, member } = pair
   const own = back ?? { host: '0.0.0.0', ...there, port: portOf(facts) }
   const causes = [
@@ -143,30 +155,41 @@ function apartFinding(facts: Facts, { pair, there, back }: BlockedPair): Finding
     ),
   ]
   const consequence = consequenceOf(pair, there ?? back, 'so their connection cannot be made again')
-  return finding(self, 'path.apart', { node: self, other: member.node, consequence, ...explain(causes) })
+  return finding(self, 'path.apart', {
+    node: self,
+    other: member.node,
+    consequence,
+    ...formatCauseAndRemedy(causes),
+  })
 }
 
 /** This machine blocks all peers for the same reason, so one finding lists them all. */
-function blockedHere(facts: Facts, oneWay: readonly BlockedPair[]): readonly Finding[] {
+function blockedHere(facts: DoctorFacts, oneWay: readonly BlockedPair[]): readonly Finding[] {
   const kept = oneWay.filter(({ back }) => back !== undefined)
   const [first] = kept
   if (first?.back === undefined) return []
-  const from = listed(kept.map(({ pair }) => pair.member.node))
+  const from = joinWithAnd(kept.map(({ pair }) => pair.member.node))
   return [blocked(facts, first.pair, from, barriersHere(facts), first.back)]
 }
 
-function blocked(facts: Facts, pair: Pair, from: string, to: Barriers, trial: AddressTrialView): Finding {
+function blocked(
+  facts: DoctorFacts,
+  pair: MachinePair,
+  from: string,
+  to: NetworkFilterSettings,
+  trial: AddressTrialView,
+): Finding {
   const details = { from, to: to.node, address: addressOf(trial), consequence: consequenceOf(pair, trial) }
-  return finding(to.node, 'path.blocked', { ...details, ...explain(causesAt(facts, trial, to)) })
+  return finding(to.node, 'path.blocked', { ...details, ...formatCauseAndRemedy(causesAt(facts, trial, to)) })
 }
 
 const addressOf = ({ host, port }: AddressTrialView): string => `${host} port ${port}`
 
-const portOf = ({ status }: Facts): number =>
+const portOf = ({ status }: DoctorFacts): number =>
   Number(/\/tcp\/(\d+)/.exec(status.peerAddresses[0] ?? '')?.[1] ?? 0)
 
 function consequenceOf(
-  { view }: Pair,
+  { view }: MachinePair,
   trial: AddressTrialView | undefined,
   onThisPath = 'so only one of the two can open their connection',
 ): string {
@@ -177,13 +200,13 @@ function consequenceOf(
 }
 
 /** A machine that is off is reported only if the user asks about that machine. */
-function absence(facts: Facts, pair: Pair): readonly Finding[] {
+function absence(facts: DoctorFacts, pair: MachinePair): readonly Finding[] {
   const { about, status } = facts
   const { member, view } = pair
   const { node } = member
   if (view.status === 'legacy') return []
   const isExpected = about === undefined && (view.status === 'left' || view.isLaptop === true)
-  const refusing = refusingTrial(member)
+  const refusing = findRefusedProbe(member)
   const unreached = refusing === undefined && !isExpected ? unreachedInTailnet(facts, pair) : undefined
   if (unreached !== undefined) return [unreached]
   // The finding about the missing leader already names this voter.
@@ -201,7 +224,7 @@ function absence(facts: Facts, pair: Pair): readonly Finding[] {
 }
 
 /** A refused connection at the node's known address shows that its machine is on, unless Tailscale reports it offline. */
-export const refusingTrial = ({ there, tailnet }: Pair['member']): AddressTrialView | undefined =>
+export const findRefusedProbe = ({ there, tailnet }: MachinePair['member']): AddressTrialView | undefined =>
   there.find(
     ({ isNear, isGuess, isTailscale, outcome }) =>
       isNear &&
@@ -211,7 +234,7 @@ export const refusingTrial = ({ there, tailnet }: Pair['member']): AddressTrialV
   )
 
 /** Reports a machine that is online according to Tailscale, but whose node does not answer. */
-function unreachedInTailnet(facts: Facts, pair: Pair): Finding | undefined {
+function unreachedInTailnet(facts: DoctorFacts, pair: MachinePair): Finding | undefined {
   const { node, tailnet, there } = pair.member
   const trial = there.find(({ host }) => host === tailnet?.host)
   if (tailnet?.isOnline !== true || trial === undefined) return undefined
@@ -221,17 +244,17 @@ function unreachedInTailnet(facts: Facts, pair: Pair): Finding | undefined {
   return blocked(facts, pair, pair.self, barriersThere(pair), trial)
 }
 
-const travels = ({ nodes }: Facts): boolean => nodes.some(({ self, isLaptop }) => self && isLaptop)
+const travels = ({ nodes }: DoctorFacts): boolean => nodes.some(({ self, isLaptop }) => self && isLaptop)
 
 /** The Tailscale relay that carries the connection to a peer. */
-export const relayOf = ({ examined }: Facts, view: Pair['view']): string | undefined =>
+export const relayOf = ({ examined }: DoctorFacts, view: MachinePair['view']): string | undefined =>
   examined.machine.tailscale?.relayed.find(({ host }) => host === view.link?.remoteAddress)?.relay
 
 /** A laptop is often in networks that allow no direct path, and its owner cannot change those. */
-function relay(facts: Facts, { self, member, view }: Pair): readonly Finding[] {
+function relay(facts: DoctorFacts, { self, member, view }: MachinePair): readonly Finding[] {
   const relay = relayOf(facts, view)
   if (relay === undefined || view.isLaptop === true || travels(facts)) return []
-  const known = openPort(facts.examined.firewall, TAILSCALE_PORT, 'udp')
+  const known = formatOpenPortCommand(facts.examined.firewall, TAILSCALE_PORT, 'udp')
   const command = known === undefined ? '' : `, here with ${known}`
   return [finding(self, 'tailscale.relayed', { node: self, other: member.node, relay, command })]
 }
@@ -242,7 +265,7 @@ const TAILSCALE_PORT = 41_641
  * Finds a VPN that captures traffic for the local network of both machines. Another household can use the same
  * subnet, and then the VPN route is right. So the other side must have found this machine on its own local network.
  */
-function capturedRoute(facts: Facts, { self, member }: Pair): Finding | undefined {
+function capturedRoute(facts: DoctorFacts, { self, member }: MachinePair): Finding | undefined {
   const there = member.there
   const back = member.back?.trials ?? []
   const here = capturedAmong(there, back)

@@ -8,7 +8,7 @@
 import { isIP } from 'node:net'
 import { arch, platform, release } from 'node:os'
 import { isWsl, usableCores, usableMemoryBytes } from '../../../os/index.ts'
-import type { Facts, Finding } from './finding.ts'
+import type { DoctorFacts, Finding } from './finding.ts'
 import { LOCAL_NETWORK } from './macos-findings.ts'
 
 interface Report {
@@ -16,10 +16,10 @@ interface Report {
   readonly system: Readonly<Record<string, string | number | boolean>>
   readonly findings: readonly Pick<Finding, 'code' | 'node'>[]
   /** Absent when no node has answered. */
-  readonly facts: Facts | undefined
+  readonly facts: DoctorFacts | undefined
 }
 
-export function reportOf(findings: readonly Finding[], facts: Facts | undefined): Report {
+export function buildDoctorReport(findings: readonly Finding[], facts: DoctorFacts | undefined): Report {
   const system = {
     platform: platform(),
     arch: arch(),

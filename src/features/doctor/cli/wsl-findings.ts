@@ -1,7 +1,7 @@
 /** Findings and notices about machines whose node runs under WSL2. */
 
 import type { AddressTrialView, WslView } from '../spec.ts'
-import { type Facts, type Finding, finding } from './finding.ts'
+import { type DoctorFacts, type Finding, finding } from './finding.ts'
 
 interface WslMachine extends WslView {
   readonly node: string
@@ -9,7 +9,7 @@ interface WslMachine extends WslView {
   readonly trials: readonly AddressTrialView[]
 }
 
-function wslMachines({ status, examined }: Facts): readonly WslMachine[] {
+function wslMachines({ status, examined }: DoctorFacts): readonly WslMachine[] {
   const { machine, members } = examined
   const backs = members.flatMap(({ back }) => back?.trials ?? [])
   return [
@@ -20,10 +20,11 @@ function wslMachines({ status, examined }: Facts): readonly WslMachine[] {
   ]
 }
 
-export const wslFindings = (facts: Facts): readonly Finding[] => wslMachines(facts).flatMap(findingsOfWsl)
+export const wslFindings = (facts: DoctorFacts): readonly Finding[] =>
+  wslMachines(facts).flatMap(checkWslMachine)
 
 /** NAT is not reported if a VPN or a forwarded port makes the node reachable. */
-export function findingsOfWsl({
+export function checkWslMachine({
   node,
   networking,
   trials,
@@ -38,7 +39,7 @@ export function findingsOfWsl({
   ]
 }
 
-export const wslNotices = (facts: Facts): readonly string[] =>
+export const wslNotices = (facts: DoctorFacts): readonly string[] =>
   wslMachines(facts).flatMap(({ node, staysOn }) => [
     `${node} runs under WSL2, and cannot keep Windows awake for a task: \`powercfg /change standby-timeout-ac 0\` in Windows does.`,
     ...(staysOn === undefined

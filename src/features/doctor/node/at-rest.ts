@@ -6,25 +6,25 @@ import { resolve } from 'node:path'
 import { CodedError, isErrorCode, SystemClock, silentLogger, toCodedError } from '../../../base/index.ts'
 import type { SettingsOwner } from '../../../base/values/index.ts'
 import { ownInterfaces } from '../../../net/interfaces/index.ts'
-import { configAtRest, readConfigFile, type WholeConfig } from '../../../node/config/index.ts'
+import { loadOfflineConfig, readConfigFile, type WholeConfig } from '../../../node/config/index.ts'
 import { readMembership } from '../../../node/identity/index.ts'
-import { checkFolder, EventLog, eventsPath, storePath } from '../../../node/index.ts'
-import { isDiskFull, requireFree } from '../../../store/index.ts'
+import { checkDataDirAccess, EventLog, eventsPath, storePath } from '../../../node/index.ts'
+import { isDiskFull, requireDatabaseUnlocked } from '../../../store/index.ts'
 
 /** An error as the node has reported it, or would report it. */
 type Blocker = Pick<CodedError, 'code' | 'message' | 'hint'>
 
 /** `undefined` when nothing keeps the node from starting. */
-export async function blockerAtRest(
+export async function findStartupBlocker(
   folder: string,
   features: readonly SettingsOwner[],
 ): Promise<Blocker | undefined> {
   const dataDir = resolve(folder)
   try {
-    checkFolder(dataDir, { command: 'up' })
+    checkDataDirAccess(dataDir, { command: 'up' })
     await readMembership(dataDir)
-    const config = configAtRest(dataDir, features)
-    await requireFree(storePath(dataDir))
+    const config = loadOfflineConfig(dataDir, features)
+    await requireDatabaseUnlocked(storePath(dataDir))
     if (await isDiskFull(dataDir)) return new CodedError('store.full', { path: dataDir })
     return (await portTaken(config)) ?? (await lastFailure(dataDir))
   } catch (thrown) {
@@ -34,7 +34,7 @@ export async function blockerAtRest(
 }
 
 /** A running node keeps its settings when populi.toml becomes invalid, but would not start again. */
-export function flawInSettings(dataDir: string, features: readonly SettingsOwner[]): Blocker | undefined {
+export function findSettingsError(dataDir: string, features: readonly SettingsOwner[]): Blocker | undefined {
   try {
     readConfigFile(dataDir, features)
     return undefined

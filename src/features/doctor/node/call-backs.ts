@@ -1,7 +1,7 @@
 import { networkInterfaces } from 'node:os'
 import { type BootMs, type Clock, CodedError, LIMITS, type PeerId } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
-import type { LinkFacts, PeerTrial, tryPeer } from '../../../net/index.ts'
+import type { LinkFacts, PeerProbeResult, probePeerAddresses } from '../../../net/index.ts'
 import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ADMIN, ALL } from '../../../node/roles/index.ts'
 import { type CallBackView, callBackSchema, type MachineView, machineSchema } from '../spec.ts'
@@ -15,7 +15,7 @@ interface CallBacksInit {
   readonly member: (peer: PeerId) => MemberView | undefined
   readonly addressesOf: (peer: PeerId) => readonly string[]
   readonly linkOf: (peer: PeerId) => LinkFacts | undefined
-  readonly tryPeer: typeof tryPeer
+  readonly tryPeer: typeof probePeerAddresses
   /** What can keep other machines from connecting to this one. */
   readonly barriers: () => Promise<Pick<CallBackView, 'firewall' | 'tailscale'>>
   readonly machine: () => Promise<MachineView>
@@ -39,7 +39,7 @@ export class CallBacks {
   }
 
   /** Probes the peer's last known addresses, because the peer may not have sent its record since its last start. */
-  tryMember(peer: PeerId): Promise<readonly PeerTrial[]> {
+  tryMember(peer: PeerId): Promise<readonly PeerProbeResult[]> {
     return this.try(peer, this.init.addressesOf(peer))
   }
 
@@ -53,7 +53,7 @@ export class CallBacks {
     return this.init.rpc.request(peer, MACHINE, {}, LIMITS.callBackMsMax)
   }
 
-  private try(peer: PeerId, addresses: readonly string[]): Promise<readonly PeerTrial[]> {
+  private try(peer: PeerId, addresses: readonly string[]): Promise<readonly PeerProbeResult[]> {
     const { linkOf, tryPeer } = this.init
     return tryPeer(peer, addresses.slice(0, LIMITS.addressesMax), linkOf(peer))
   }
@@ -77,14 +77,14 @@ export class CallBacks {
     try {
       const addresses = this.init.member(from)?.record?.addresses ?? []
       const [trials, barriers] = await Promise.all([this.try(from, addresses), this.init.barriers()])
-      return { trials, ...barriers, macs: ownMacs() }
+      return { trials, ...barriers, macs: localMacAddresses() }
     } finally {
       this.running -= 1
     }
   }
 }
 
-export function ownMacs(): readonly string[] {
+export function localMacAddresses(): readonly string[] {
   const macs = Object.values(networkInterfaces()).flatMap((infos = []) => infos.map(({ mac }) => mac))
   return [...new Set(macs)].filter((mac) => /[^0:]/.test(mac)).slice(0, LIMITS.interfacesMax)
 }

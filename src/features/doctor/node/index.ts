@@ -2,9 +2,15 @@
 
 import { CodedError, EVENT_TYPES, LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
-import { endpointOf, isOverlayAddress, longMessagesArrive, tcpAddress, tryPeer } from '../../../net/index.ts'
+import {
+  endpointOf,
+  isOverlayAddress,
+  probeLargeMessages,
+  probePeerAddresses,
+  tcpAddress,
+} from '../../../net/index.ts'
 import { readTailnet, readTailscaleOptions } from '../../../net/tailscale/index.ts'
-import { type Host, type Parts, warningsOf } from '../../../node/index.ts'
+import { type FeatureParts, type Host, warningsOf } from '../../../node/index.ts'
 import { modelsFeature } from '../../models/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
 import type {
@@ -15,12 +21,12 @@ import type {
   ExaminedMember,
   MachineView,
 } from '../spec.ts'
-import { CallBacks, ownMacs } from './call-backs.ts'
+import { CallBacks, localMacAddresses } from './call-backs.ts'
 import { findFirewall } from './firewall.ts'
-import { LongMessages } from './long-messages.ts'
-import { ownMachine } from './own-machine.ts'
+import { LongMessageMonitor } from './long-messages.ts'
+import { inspectLocalMachine } from './own-machine.ts'
 
-export function create(host: Host): Parts<typeof DOCTOR_CALLS> {
+export function create(host: Host): FeatureParts<typeof DOCTOR_CALLS> {
   const longMessages = watchLongMessages(host)
   host.onStop(() => longMessages.stop())
   return {
@@ -36,7 +42,7 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
   const worksForOthers = (): boolean => config.remote.lends || use(modelsFeature)?.version !== undefined
   const machine = async (): Promise<MachineView> => {
     const [own, wake] = await Promise.all([
-      ownMachine(
+      inspectLocalMachine(
         dataDir,
         config.keepsAwake && (worksForOthers() || host.awake.hasBeenDenied),
         config.tailscaleSocket,
@@ -51,7 +57,7 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
     member: (peer) => node.membership.member(peer),
     addressesOf: (peer) => node.addresses.newestOf(peer),
     linkOf: (peer) => network.linkOf(peer),
-    tryPeer: (peer, addresses, link) => tryPeer(peer, addresses, link, config.proxy),
+    tryPeer: (peer, addresses, link) => probePeerAddresses(peer, addresses, link, config.proxy),
     barriers: async () => {
       const [firewall, tailscale] = await Promise.all([
         findFirewall(),
@@ -117,7 +123,7 @@ async function examine(
   const back = answer && {
     ...answer,
     macs: undefined,
-    trials: answer.trials.map((trial) => judged(trial, ownMacs())),
+    trials: answer.trials.map((trial) => judged(trial, localMacAddresses())),
   }
   // Machine details are requested only over a healthy connection: the long answer could block one that loses long messages.
   const isHealthy =
@@ -153,7 +159,12 @@ async function tryGuesses(host: Host, peer: PeerId): Promise<readonly AddressTri
     ...search.givenAddressesOf(peer),
     ...(found === undefined || announced.includes(found) ? [] : [tcpAddress(found, search.portOf(peer))]),
   ]
-  const trials = await tryPeer(peer, guesses.slice(0, LIMITS.addressesMax), undefined, config.proxy)
+  const trials = await probePeerAddresses(
+    peer,
+    guesses.slice(0, LIMITS.addressesMax),
+    undefined,
+    config.proxy,
+  )
   return trials.map((trial) => ({ ...trial, isGuess: true }))
 }
 
@@ -162,16 +173,16 @@ function ignoreCoded(thrown: unknown): undefined {
   if (!(thrown instanceof CodedError)) throw thrown
 }
 
-function watchLongMessages({ scheduler, events, node, network }: Host): LongMessages {
+function watchLongMessages({ scheduler, events, node, network }: Host): LongMessageMonitor {
   const { addresses, orders } = node
-  return new LongMessages({
+  return new LongMessageMonitor({
     transport: network,
     scheduler,
     events,
     nameOf: (peer) => orders.nameOf(peer),
     arrive: async (peer) => {
       const link = network.linkOf(peer)
-      return link && longMessagesArrive(peer, addresses.addressesOf(peer), link)
+      return link && probeLargeMessages(peer, addresses.addressesOf(peer), link)
     },
   })
 }

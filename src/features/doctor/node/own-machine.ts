@@ -5,10 +5,10 @@ import type { MachineView } from '../spec.ts'
 import { findDeniedFolders } from './protected-folders.ts'
 import { findMissingRule } from './sleep-lock.ts'
 import { askTailscale } from './tailscale.ts'
-import { askWsl } from './wsl.ts'
+import { readWslSettings } from './wsl.ts'
 
 /** @param hasToStayAwake work relies on this machine, and its owner allows sleep locks. */
-export async function ownMachine(
+export async function inspectLocalMachine(
   dataDir: string,
   hasToStayAwake: boolean,
   tailscaleSocket?: string,
@@ -17,7 +17,7 @@ export async function ownMachine(
     isDiskFull(dataDir),
     askTailscale(tailscaleSocket),
     hasToStayAwake ? findMissingRule(dataDir) : undefined,
-    isWsl() ? askWsl() : undefined,
+    isWsl() ? readWslSettings() : undefined,
     isMacos() ? findDeniedFolders() : undefined,
   ])
   return {

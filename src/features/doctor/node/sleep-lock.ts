@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { promisify } from 'node:util'
 import { LIMITS } from '../../../base/index.ts'
-import { isBlockingDenied, needsPolkitRule } from '../../../node/index.ts'
-import { sleepRuleMark } from '../polkit-rules.ts'
+import { isSleepLockDenied, needsPolkitRule } from '../../../node/index.ts'
+import { sleepRuleMarkerPath } from '../polkit-rules.ts'
 import { machineSchema } from '../spec.ts'
 
 export interface MissingRule {
@@ -18,8 +18,8 @@ export interface MissingRule {
 export async function findMissingRule(dataDir: string): Promise<MissingRule | undefined> {
   const user = needsPolkitRule() ? plainAccountName() : undefined
   if (user === undefined) return undefined
-  if (await isBlockingDenied()) return { user, isDenied: true }
-  const isUnsure = user !== 'root' && !existsSync(sleepRuleMark(dataDir)) && (await isAtSeat())
+  if (await isSleepLockDenied()) return { user, isDenied: true }
+  const isUnsure = user !== 'root' && !existsSync(sleepRuleMarkerPath(dataDir)) && (await isAtSeat())
   return isUnsure ? { user, isDenied: false } : undefined
 }
 

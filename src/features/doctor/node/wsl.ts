@@ -6,7 +6,7 @@ import { wslConfigFiles } from '../../../os/index.ts'
 import type { WslView } from '../spec.ts'
 import { THIS_MACHINE } from './firewall.ts'
 
-export async function askWsl(): Promise<WslView> {
+export async function readWslSettings(): Promise<WslView> {
   const printed = await THIS_MACHINE.run('wslinfo', ['--networking-mode'])
   return {
     networking: /^\w{1,32}$/m.exec(printed ?? '')?.[0],

@@ -1,8 +1,8 @@
 import { posix } from 'node:path'
 import type { Command } from 'commander'
 import { CodedError, toCodedError, unreachable } from '../../../base/index.ts'
-import { absolutePath, addCommand, type Cli, type CliIo, FilesLine } from '../../../cli/index.ts'
-import { copiedText, namedText, paintFor, printable } from '../../../cli/render/index.ts'
+import { absolutePath, addCommand, type Cli, type CliIo, TransferProgressLine } from '../../../cli/index.ts'
+import { formatCopySummary, formatTruncatedList, paintFor, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { type CopyNotice, type CopyRequestView, FILES_CALLS } from '../spec.ts'
 
@@ -81,7 +81,7 @@ function endOf(io: Pick<CliIo, 'cwd'>, typed: string): End {
 
 async function copy(cli: Cli, request: CopyRequestView): Promise<void> {
   const { from, to } = request
-  const line = new FilesLine(cli.io)
+  const line = new TransferProgressLine(cli.io)
   const begunMs = cli.io.now()
   const here = to.node === undefined ? 'receives' : from.node === undefined ? 'sends' : undefined
   const say = (text: string, colour: 'green' | 'yellow'): Promise<void> =>
@@ -100,10 +100,10 @@ async function copy(cli: Cli, request: CopyRequestView): Promise<void> {
       case 'copied':
         if (notice.skipped !== undefined)
           await say(
-            `skipped what is neither a file, a folder nor a link to one: ${namedText(notice.skipped)}`,
+            `skipped what is neither a file, a folder nor a link to one: ${formatTruncatedList(notice.skipped)}`,
             'yellow',
           )
-        return say(copiedText(notice, here, cli.io.now() - begunMs), 'green')
+        return say(formatCopySummary(notice, here, cli.io.now() - begunMs), 'green')
       default:
         return unreachable(notice)
     }

@@ -1,17 +1,23 @@
 import type { Command } from 'commander'
 import { CodedError, type TaskId } from '../../../base/index.ts'
-import { addCommand, attemptOption, type Cli, FilesLine, refuseOlderNode } from '../../../cli/index.ts'
 import {
-  type EarlierView,
-  earlierText,
-  homeRemarks,
-  homeText,
+  addCommand,
+  attemptOption,
+  type Cli,
+  checkNodeSupportsOptions,
+  TransferProgressLine,
+} from '../../../cli/index.ts'
+import {
+  describeEarlierAttempt,
+  type EarlierAttemptView,
+  formatDownloadRemarks,
+  formatDownloadSummary,
+  formatPathsKeptOnWorker,
   printable,
-  staysText,
 } from '../../../cli/render/index.ts'
 import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../spec.ts'
-import { keptText } from './kept.ts'
+import { formatKeptFiles } from './kept.ts'
 
 const POLL_EVERY_MS = 250
 /** The same exit code as `net.peer_unreachable`. */
@@ -54,14 +60,14 @@ async function showKept(
     throw refused('--attempt', 'no task', 'the id of a task: `populi files 4711 --attempt 1`')
   if (get === true) throw refused('--get', 'no task', 'the id of a task: `populi files 4711 --get`')
   const kept = await cli.clientOf(FILES_CALLS).kept({ on, deletes })
-  await cli.answer(kept, (view) => keptText(view, cli.io.now(), cli.display))
+  await cli.answer(kept, (view) => formatKeptFiles(view, cli.io.now(), cli.display))
 }
 
 async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise<void> {
   const { on, get = false, attempt, delete: deletes = false } = options
   if (on !== undefined) throw refused('--on', on, 'no value together with a task, whose machine is known')
   if (get && deletes) throw refused('--delete', '--get', 'one of the two')
-  await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
+  await checkNodeSupportsOptions(cli, { '--attempt': attempt }, '0.3')
   const begunMs = cli.io.now()
   const asked = await resultsOf(cli, id, options)
   const detail = await cli.client.task(id)
@@ -71,7 +77,9 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
   const unfetched = (detail.earlierAttempts ?? []).filter(({ files, home }) => files?.files && !home)
   if (isListed)
     for (const one of unfetched)
-      await cli.io.stdout.write(`attempt ${one.attempt} on ${printable(earlierText(detail, one))}\n`)
+      await cli.io.stdout.write(
+        `attempt ${one.attempt} on ${printable(describeEarlierAttempt(detail, one))}\n`,
+      )
   if (isListed && earlier !== undefined && earlier.home === undefined) return
   const task =
     earlier === undefined || asked.folder === undefined
@@ -96,11 +104,11 @@ async function sayResults(
     cli.exitCode = EXIT_NOT_NOW
   if (cli.json) return cli.answer(task, () => '')
   const remarks = [
-    staysText(task, true) ?? [],
-    homeRemarks({ ...task, folder: { ...folder, unfetched: task.array && folder.unfetched } }),
+    formatPathsKeptOnWorker(task, true) ?? [],
+    formatDownloadRemarks({ ...task, folder: { ...folder, unfetched: task.array && folder.unfetched } }),
   ].flat()
   for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
-  const home = homeText(task, cli.io.now())
+  const home = formatDownloadSummary(task, cli.io.now())
   if (deletes) return cli.io.stdout.write(`${node} has deleted the files of task ${id}.\n`)
   if (home !== undefined) return cli.io.stdout.write(`${home}\n`)
   if (remarks.length > 0) return
@@ -114,7 +122,7 @@ async function sayResults(
 }
 
 /** Selects the same attempt as the node: without a number, the final result takes precedence over the newest earlier attempt. */
-function earlierMeant(task: TaskDetailView, attempt: number | undefined): EarlierView | undefined {
+function earlierMeant(task: TaskDetailView, attempt: number | undefined): EarlierAttemptView | undefined {
   if (attempt === undefined && task.folder?.home !== undefined) return undefined
   return task.earlierAttempts?.findLast(
     (one) => (one.files ?? one.home) !== undefined && (attempt ?? one.attempt) === one.attempt,
@@ -126,7 +134,7 @@ async function resultsOf(cli: Cli, id: TaskId, options: FilesOptions): Promise<T
   const which = attempt === undefined ? {} : { attempt }
   if (deletes) return cli.clientOf(FILES_CALLS).results(id, { does: 'delete', ...which })
   if (!get) return cli.client.task(id)
-  const line = new FilesLine(cli.io)
+  const line = new TransferProgressLine(cli.io)
   let isOver = false
   const getting = cli
     .clientOf(FILES_CALLS)

@@ -1,7 +1,7 @@
 /** Describes what a node keeps of the folders and results of tasks. */
 
-import { sizeText } from '../../../base/index.ts'
-import { momentText as moment } from '../../../base/values/index.ts'
+import { formatSize } from '../../../base/index.ts'
+import { formatLocalTime as moment } from '../../../base/values/index.ts'
 import { ago, type Column, renderTable } from '../../../cli/render/index.ts'
 import type { KeptView } from '../spec.ts'
 
@@ -15,14 +15,14 @@ interface Row {
 
 const COLUMNS: readonly Column<Row>[] = [
   { title: 'WHAT', cell: ({ what }) => what },
-  { title: 'SIZE', align: 'right', cell: ({ bytes }) => sizeText(bytes) },
+  { title: 'SIZE', align: 'right', cell: ({ bytes }) => formatSize(bytes) },
   { title: 'FILES', align: 'right', cell: ({ files }) => files },
   { title: 'USED', cell: ({ ageMs }) => ago(ageMs) },
   { title: 'KEPT', cell: ({ kept }) => kept },
 ]
 
 /** @param now the time of this machine. */
-export function keptText(
+export function formatKeptFiles(
   { node, copies, results, roomBytes, deleted, stored }: KeptView,
   now: number,
   display: Parameters<typeof renderTable>[2],
@@ -46,8 +46,10 @@ export function keptText(
   const gone =
     deleted === undefined
       ? ''
-      : `${node} has deleted ${deleted.copies === 1 ? '1 folder' : `${deleted.copies} folders`}, and freed ${sizeText(deleted.bytes)} in all.\n`
+      : `${node} has deleted ${deleted.copies === 1 ? '1 folder' : `${deleted.copies} folders`}, and freed ${formatSize(deleted.bytes)} in all.\n`
   const table = rows.length === 0 ? `${node} keeps no files of tasks.\n` : renderTable(COLUMNS, rows, display)
-  const store = stored ? `Its store of snapshots and earlier results takes ${sizeText(stored.bytes)}.\n` : ''
-  return `${gone}${table}${store}There is space for ${sizeText(roomBytes)} more.\n`
+  const store = stored
+    ? `Its store of snapshots and earlier results takes ${formatSize(stored.bytes)}.\n`
+    : ''
+  return `${gone}${table}${store}There is space for ${formatSize(roomBytes)} more.\n`
 }

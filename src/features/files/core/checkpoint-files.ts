@@ -18,7 +18,7 @@ interface CheckpointFile {
  * is complete while another is being written.
  * @returns `writing`: parts of an incomplete checkpoint. The files in neither list are logs.
  */
-export function judgeCheckpoints(files: readonly CheckpointFile[]): {
+export function classifyCheckpointFiles(files: readonly CheckpointFile[]): {
   complete: Set<string>
   writing: string[]
 } {

@@ -71,8 +71,8 @@ export const haveSameStamps = (left: Stamps, right: Stamps): boolean =>
   left.ino === right.ino
 
 /** The stamps that are comparable between machines. Transfers preserve the modification time to within a millisecond. */
-export type Version = Pick<Stamps, 'size' | 'mtimeMs'>
-export const isSameVersion = (one: Version, other: Version): boolean =>
+export type FileVersion = Pick<Stamps, 'size' | 'mtimeMs'>
+export const isSameVersion = (one: FileVersion, other: FileVersion): boolean =>
   one.size === other.size && Math.abs(one.mtimeMs - other.mtimeMs) < 1
 
 /** A write counts as a change even if it leaves the same content, as when a user empties a table before each sweep. */

@@ -47,7 +47,7 @@ export const areNested = (one: string, other: string): boolean =>
   one.startsWith(`${other}/`) || other.startsWith(`${one}/`)
 
 /** The files and links that pass the test, with the folders above them. */
-export function selected(entries: readonly Entry[], passes: (entry: Entry) => boolean): Entry[] {
+export function filterEntries(entries: readonly Entry[], passes: (entry: Entry) => boolean): Entry[] {
   const chosen = new Set(entries.filter((entry) => entry.kind !== 'folder' && passes(entry)))
   const folders = foldersAbove(Array.from(chosen, ({ path }) => path))
   return entries.filter((entry) => chosen.has(entry) || folders.has(entry.path))
@@ -107,7 +107,7 @@ export const inWalkOrder = (entries: Iterable<Entry>): Entry[] =>
 
 export const isFile = (entry: Entry | undefined): entry is FileEntry => entry?.kind === 'file'
 export const isOptional = (entry: Entry): boolean => isFile(entry) && entry.isOptional === true
-export const byPath = <One extends Entry>(entries: readonly One[]): Map<string, One> =>
+export const indexByPath = <One extends Entry>(entries: readonly One[]): Map<string, One> =>
   new Map(entries.map((entry) => [entry.path, entry]))
 
 /** A sentence such as `cause: a, b, c and 2 more` for each cause that has paths. */
@@ -120,7 +120,12 @@ export const describePaths = (causes: Record<string, readonly string[]>): string
     )
 
 export const NO_STAMPS: Stamps = { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 0 }
-export const numbersOf = ({ size, mtimeMs, ctimeMs, ino }: Stamps): number[] => [size, mtimeMs, ctimeMs, ino]
+export const stampsToNumbers = ({ size, mtimeMs, ctimeMs, ino }: Stamps): number[] => [
+  size,
+  mtimeMs,
+  ctimeMs,
+  ino,
+]
 
 export function stampsAt(numbers: Float64Array, at: number): Stamps {
   const [size = 0, mtimeMs = 0, ctimeMs = 0, ino = 0] = numbers.subarray(at, at + 4)

@@ -118,4 +118,4 @@ function withoutSpaces(line: string): string {
 }
 
 /** Builds an ignore-file line that re-includes exactly one path. */
-export const lineFor = (path: string): string => `!/${path.replace(/[\\*?[ ]/g, '\\$&')}`
+export const buildUnignoreLine = (path: string): string => `!/${path.replace(/[\\*?[ ]/g, '\\$&')}`

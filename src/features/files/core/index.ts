@@ -2,25 +2,26 @@
  * The pure core of the files feature. It decides which files are uploaded with a command and where each result goes. It
  * works on lists of entries; `../process` scans folders and moves the bytes.
  */
-export { judgeCheckpoints } from './checkpoint-files.ts'
+export { classifyCheckpointFiles } from './checkpoint-files.ts'
 export { chooseDeletions, type KeptCopy, spaceAvailable, usableBytes } from './clean-up.ts'
 export {
   compareFolder,
+  type FileVersion,
   type FolderChanges,
   haveSameStamps,
   isSameEntry,
   isSameVersion,
   isUnchanged,
   type PlacedFile,
-  type Version,
   type WantedFile,
 } from './comparison.ts'
 export type { Entry, FileEntry, Stamps } from './entry.ts'
 export {
   areNested,
-  byPath,
   describePaths,
+  filterEntries,
   foldersAbove,
+  indexByPath,
   inWalkOrder,
   isAtOrBelow,
   isFile,
@@ -29,20 +30,19 @@ export {
   linkStaysInside,
   NO_STAMPS,
   nameOf,
-  numbersOf,
   parentOf,
-  selected,
   smallestWithin,
   stampsAt,
+  stampsToNumbers,
 } from './entry.ts'
-export { IgnoreFile, lineFor } from './ignore-file.ts'
-export { isAmong, LayeredFolder } from './layers.ts'
+export { buildUnignoreLine, IgnoreFile } from './ignore-file.ts'
+export { isInIdRanges, LayeredFolder } from './layers.ts'
 export {
   CACHE_TAG,
   isDisposable,
   isEnvironment,
-  isMachineFolder,
-  isMachineName,
+  isMachineSpecificFolder,
+  isMachineSpecificName,
   isRepositoryName,
   NODE_FILES,
   OWN_FOLDER,
@@ -52,12 +52,18 @@ export {
 export { decodeManifest, encodeManifest, readColumns } from './manifest.ts'
 export {
   conflictName,
-  type DiskNames,
   escapedName,
+  escapeNonUtf8Name,
   findCollision,
   KEEPER_LABEL,
-  textNameOf,
+  type NameSensitivity,
   withDistinctNames,
 } from './names.ts'
-export { decidePlacing, isHarmless, isSteeringName, mergeAppended, type Relation } from './placing.ts'
-export { FolderRules, type IgnoreFiles, type LeftOutReason, MACHINE } from './rules.ts'
+export {
+  type ContentRelation,
+  decidePlacing,
+  isConfigOrGitFileName,
+  isHarmlessConfigResult,
+  mergeAppended,
+} from './placing.ts'
+export { FolderRules, type IgnoreFiles, type LeftOutReason, MACHINE_SPECIFIC_REASON } from './rules.ts'

@@ -1,5 +1,13 @@
 /** The folder of a task: its snapshot, with the results of other commands on top (promise P12). Earlier revisions stay readable. */
-import { byPath, type Entry, type FileEntry, foldersAbove, inWalkOrder, isFile, parentOf } from './entry.ts'
+import {
+  type Entry,
+  type FileEntry,
+  foldersAbove,
+  indexByPath,
+  inWalkOrder,
+  isFile,
+  parentOf,
+} from './entry.ts'
 
 /** A submission's position among all submissions from the same folder. */
 interface Submitted {
@@ -26,7 +34,7 @@ interface Layer {
   hasSeen(current: Entry): boolean
 }
 
-export const isAmong = (task: string | number, ranges: Submitted['after']): boolean =>
+export const isInIdRanges = (task: string | number, ranges: Submitted['after']): boolean =>
   ranges.some(([first = 0, last = 0]) => first <= Number(task) && Number(task) <= last)
 
 export class LayeredFolder {
@@ -60,7 +68,7 @@ export class LayeredFolder {
 
   /** Layers must be added in the order in which their commands ended. */
   add({ revision, task, submission, order, entries, deleted, merge, hasSeen }: Layer): void {
-    const isAfter = isAmong(task, this.submitted.after)
+    const isAfter = isInIdRanges(task, this.submitted.after)
     const isNamed = isAfter || submission === this.submitted.task
     if (!isNamed && order >= this.submitted.order) return
     const put = (path: string, entry: Entry | undefined): void => {
@@ -122,7 +130,7 @@ export class LayeredFolder {
 
   at(path: string, revision = this.revision): Entry | undefined {
     const change = this.versions.get(path)?.findLast((one) => one.revision <= revision)
-    this.base ??= byPath(this.snapshot)
+    this.base ??= indexByPath(this.snapshot)
     return change === undefined ? this.base.get(path) : change.entry
   }
 

@@ -35,7 +35,7 @@ const MACHINE_NAMES: ReadonlySet<string> = new Set([
 /** Marks a folder as a cache (https://bford.info/cachedir/). Cargo writes one into `target`. */
 export const CACHE_TAG = 'CACHEDIR.TAG'
 
-export const isMachineName = (name: string): boolean => MACHINE_NAMES.has(name)
+export const isMachineSpecificName = (name: string): boolean => MACHINE_NAMES.has(name)
 
 export const isDisposable = (name: string): boolean => DISPOSABLE.has(name)
 
@@ -49,7 +49,7 @@ export const isEnvironment = (names: readonly string[]): boolean =>
   names.includes('pyvenv.cfg') || names.includes('conda-meta')
 
 /** Whether a folder that contains these names is machine-specific, and so is not copied. */
-export const isMachineFolder = (names: readonly string[]): boolean =>
+export const isMachineSpecificFolder = (names: readonly string[]): boolean =>
   isEnvironment(names) || names.includes(CACHE_TAG)
 
 /** A folder with both of these files is a node's data directory, and contains the node's key. */

@@ -2,13 +2,13 @@
 import { type Entry, nameOf, parentOf } from './entry.ts'
 
 /** Whether a file system distinguishes names by case and by Unicode form. Linux usually does both, and macOS neither. */
-export interface DiskNames {
+export interface NameSensitivity {
   readonly hasCases: boolean
   /** Unicode normalization forms: an `é` can be one character, or an `e` followed by a combining accent. */
   readonly hasForms: boolean
 }
 
-function foldName(path: string, { hasCases, hasForms }: DiskNames): string {
+function foldName(path: string, { hasCases, hasForms }: NameSensitivity): string {
   const form = hasForms ? path : path.normalize('NFD')
   // Some characters have several lowercase forms; converting to uppercase first maps them to one.
   return hasCases ? form : form.toUpperCase().toLowerCase()
@@ -17,7 +17,7 @@ function foldName(path: string, { hasCases, hasForms }: DiskNames): string {
 /** Finds two paths that the given file system treats as the same. */
 export function findCollision(
   paths: Iterable<string>,
-  disk: DiskNames,
+  disk: NameSensitivity,
 ): readonly [string, string] | undefined {
   if (disk.hasCases && disk.hasForms) return undefined
   const seen = new Map<string, string>()
@@ -33,7 +33,7 @@ export function findCollision(
 /** Renames the second of two colliding paths with `conflictName`. The order of the entries is preserved. */
 export function withDistinctNames(
   entries: readonly Entry[],
-  disk: DiskNames,
+  disk: NameSensitivity,
   label: string,
 ): readonly Entry[] {
   if (disk.hasCases && disk.hasForms) return entries
@@ -62,7 +62,7 @@ export function escapedName(name: string): string {
 }
 
 /** The name for a result whose own name is not valid UTF-8. Bytes above the range of ASCII become `%` and their value. */
-export function textNameOf(name: Buffer): string {
+export function escapeNonUtf8Name(name: Buffer): string {
   const text = name.toString()
   if (name.equals(Buffer.from(text))) return text
   return name

@@ -1,7 +1,7 @@
 /** Decides where each downloaded file goes. A file has three versions: the uploaded one, the current local one, and the result. */
 
 /** How the local content relates to the result. */
-export type Relation =
+export type ContentRelation =
   | 'same'
   /** One content is a prefix of the other, as with a growing log. */
   | 'beginning_of_result'
@@ -11,7 +11,7 @@ export type Relation =
 /** The current local version of a file. Both checks can be slow, so they are evaluated lazily. */
 interface HereNow {
   readonly isAsSent: () => boolean
-  readonly relation: () => Relation
+  readonly relation: () => ContentRelation
   /** The command saw a version of the file, and the local version is at least as long. */
   readonly mayHaveGrown: boolean
 }
@@ -34,7 +34,7 @@ export function decidePlacing(here: HereNow | undefined): Placing {
 const CONFIG_FILES: ReadonlySet<string> = new Set(['.populiignore', 'populi.project.toml', 'mesh.toml'])
 const GIT_FILES: ReadonlySet<string> = new Set(['.gitignore', '.gitattributes', '.gitmodules'])
 
-export const isSteeringName = (name: string): boolean =>
+export const isConfigOrGitFileName = (name: string): boolean =>
   CONFIG_FILES.has(name.toLowerCase()) || GIT_FILES.has(name.toLowerCase())
 
 /**
@@ -42,7 +42,7 @@ export const isSteeringName = (name: string): boolean =>
  * only exclude more.
  * @param here the current text of the local file.
  */
-export function isHarmless(name: string, here: string | undefined, result: string): boolean {
+export function isHarmlessConfigResult(name: string, here: string | undefined, result: string): boolean {
   if (!GIT_FILES.has(name)) return false
   if (name !== '.gitignore') return here === undefined
   const before = here ?? ''

@@ -6,7 +6,7 @@
 
 import { toBytes } from './glob.ts'
 import type { IgnoreFile } from './ignore-file.ts'
-import { isMachineName, OWN_FOLDER } from './machine.ts'
+import { isMachineSpecificName, OWN_FOLDER } from './machine.ts'
 import { isConflictName } from './names.ts'
 
 /** Why a name is not uploaded. */
@@ -42,7 +42,7 @@ interface Place {
   readonly inherited: LeftOutReason | undefined
 }
 
-export const MACHINE: LeftOutReason = { because: 'machine' }
+export const MACHINE_SPECIFIC_REASON: LeftOutReason = { because: 'machine' }
 /** The reason for a conflict copy such as `notes.from-attic-98.md`, which is excluded without an ignore file. */
 const SECOND_VERSION: LeftOutReason = { because: 'ignored' }
 
@@ -80,7 +80,11 @@ export class FolderRules {
 
   /** Returns why a name is excluded, or undefined if it is uploaded. */
   reasonAgainst(name: string, isFolder: boolean): LeftOutReason | undefined {
-    const special = isMachineName(name) ? MACHINE : isConflictName(name) ? SECOND_VERSION : undefined
+    const special = isMachineSpecificName(name)
+      ? MACHINE_SPECIFIC_REASON
+      : isConflictName(name)
+        ? SECOND_VERSION
+        : undefined
     if (special !== undefined)
       return name !== OWN_FOLDER && this.isSpelledOut(name, false) ? undefined : special
     const { git, populi, asked, isAsked, inherited } = this.place

@@ -2,24 +2,24 @@
 
 import { randomBytes } from 'node:crypto'
 import { CodedError, LIMITS, type PeerId, toCodedError } from '../../../base/index.ts'
-import { type Scheduler, sleep, WANTED_MS } from '../../../node/index.ts'
+import { KEEP_CONNECTED_MS, type Scheduler, sleep } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { CopyNotice, CopyRequestView } from '../spec.ts'
 import { isLostLink } from './file-links.ts'
 import { COPY, type CopyAnswer, END_COPY } from './messages.ts'
-import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
+import { FilePeers, type FilePeersInit } from './other-nodes.ts'
 import type { ServedPaths } from './served-paths.ts'
-import type { End, InTask } from './task-paths.ts'
+import type { CopyEndpoint, TaskPathResolver } from './task-paths.ts'
 
 const ID_BYTES = 16
 const TIMEOUT_MS = 10_000
 const RETRY_MS = 1000
 
-interface CopiesInit extends OtherNodesInit {
+interface CopiesInit extends FilePeersInit {
   readonly rpc: Rpc
   readonly scheduler: Scheduler
   readonly paths: Pick<ServedPaths, 'allow'>
-  readonly inTask: InTask
+  readonly inTask: TaskPathResolver
 }
 
 type Report = (notice: CopyNotice) => Promise<void>
@@ -32,13 +32,13 @@ interface Copy {
   readonly to: string
 }
 
-export class Copies {
+export class CopyCoordinator {
   private readonly init: CopiesInit
-  private readonly nodes: OtherNodes
+  private readonly nodes: FilePeers
 
   constructor(init: CopiesInit) {
     this.init = init
-    this.nodes = new OtherNodes(init)
+    this.nodes = new FilePeers(init)
   }
 
   /** Answers the control call `copy`. */
@@ -68,7 +68,7 @@ export class Copies {
   }
 
   /** A machine name takes precedence over a task id. */
-  private async resolved(end: End, use: 'source' | 'target'): Promise<End> {
+  private async resolved(end: CopyEndpoint, use: 'source' | 'target'): Promise<CopyEndpoint> {
     if (end.node === undefined || this.init.peerOf(end.node) !== undefined) return end
     return (await this.init.inTask(end.node, end.path, use)) ?? end
   }
@@ -106,7 +106,7 @@ export class Copies {
     heardAt: number | undefined,
   ): Promise<CopyAnswer | undefined> {
     const { rpc, scheduler, transport } = this.init
-    if (target !== transport.self) transport.want(target, WANTED_MS)
+    if (target !== transport.self) transport.want(target, KEEP_CONNECTED_MS)
     const request = { id, from: source, path, to, ...(place === undefined ? {} : { place }) }
     try {
       return await rpc.request(target, COPY, request, TIMEOUT_MS)

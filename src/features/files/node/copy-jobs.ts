@@ -5,17 +5,17 @@
 
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId, toCodedError } from '../../../base/index.ts'
 import {
-  CHECK_MS,
+  ACCESS_CHECK_MS,
   type EventSink,
+  KEEP_CONNECTED_MS,
   type RuleContext,
   refusalToServe,
   type Scheduler,
   type StopTimer,
   sleep,
-  WANTED_MS,
 } from '../../../node/index.ts'
-import type { Copied, FilesClient, Progress } from '../process/index.ts'
-import { type CopyPaths, isRenewal, requireNameOf } from './copy-paths.ts'
+import type { CopySummary, FilesClient, Progress } from '../process/index.ts'
+import { type CopyPaths, requireMatchingSourceName, updatesTargetInPlace } from './copy-paths.ts'
 import { askForPath, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { COPY, type CopyAnswer, type CopyJob, END_COPY, type PathRequest } from './messages.ts'
 
@@ -64,7 +64,7 @@ export class CopyJobs {
         max: LIMITS.copiesMax,
       })
     const key = keyOf(from, request.id)
-    const stopChecks = scheduler.every(CHECK_MS, () => this.check(key, from))
+    const stopChecks = scheduler.every(ACCESS_CHECK_MS, () => this.check(key, from))
     const job = { copy: new IncomingCopy(this.init, request), stopChecks, askedAt: scheduler.now() }
     this.jobs.set(key, job)
     if (from !== this.init.transport.self) void job.copy.ended.then(() => this.record(from, job.copy.state))
@@ -141,7 +141,10 @@ class IncomingCopy {
 
   private async run(): Promise<void> {
     const { scheduler, transport } = this.init
-    const stopWanting = scheduler.every(CHECK_MS, () => void transport.want(this.source, WANTED_MS))
+    const stopWanting = scheduler.every(
+      ACCESS_CHECK_MS,
+      () => void transport.want(this.source, KEEP_CONNECTED_MS),
+    )
     try {
       for (;;) {
         const copied = await this.attempt()
@@ -165,7 +168,7 @@ class IncomingCopy {
   }
 
   /** @returns `undefined` when the connection was lost, and another attempt follows. */
-  private async attempt(): Promise<Copied | undefined> {
+  private async attempt(): Promise<CopySummary | undefined> {
     const { signal } = this.ending
     const { client, scheduler, transport, nameOf } = this.init
     try {
@@ -173,12 +176,17 @@ class IncomingCopy {
         throw new CodedError('net.peer_unreachable', { peer: nameOf(this.source) })
       const { from, name = '', isFolder = false } = await askForPath(this.init, this.source, this.tree)
       const { path, to } = this.job
-      requireNameOf(path, name)
+      requireMatchingSourceName(path, name)
       const place = this.state.place ?? (await this.place(name, isFolder))
       this.state = { ...this.state, place }
       signal.throwIfAborted()
       const source = `${this.source} ${path.replace(/^~\/|\/+$/g, '')}`
-      const request = { from, to: place, source, mustRenew: isFolder && isRenewal(to, place, name) }
+      const request = {
+        from,
+        to: place,
+        source,
+        mustRenew: isFolder && updatesTargetInPlace(to, place, name),
+      }
       return await client.copy(request, (progress) => this.hear(progress), signal)
     } catch (thrown) {
       const error = toCodedError(thrown)

@@ -49,7 +49,7 @@ async function placeOfCopy(
 }
 
 /** Whether `placeOfCopy` chose to update the target itself, where `scp -r` would copy into it. */
-export const isRenewal = (typed: string, place: string, name: string): boolean =>
+export const updatesTargetInPlace = (typed: string, place: string, name: string): boolean =>
   pathHere(typed) === place && basename(place) === name
 
 /**
@@ -57,7 +57,7 @@ export const isRenewal = (typed: string, place: string, name: string): boolean =
  * name unknown here.
  * @throws CodedError `wire.malformed`
  */
-export function requireNameOf(typed: string, name: string): void {
+export function requireMatchingSourceName(typed: string, name: string): void {
   const known = posix.basename(
     posix.normalize(`/${typed === '~' || typed.startsWith('~/') ? typed.slice(1) : typed}`),
   )

@@ -3,7 +3,7 @@
 import { CodedError, type PeerId } from '../../../base/index.ts'
 import type { Transport } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
-import type { Served, Source } from '../process/index.ts'
+import type { ServedTreeAccess, TransferSource } from '../process/index.ts'
 import type { FileTunnels } from './file-tunnels.ts'
 import { RELEASE, SERVE, type ServeAnswer, type TreeRequest } from './messages.ts'
 
@@ -19,7 +19,11 @@ export interface FileLinks {
 }
 
 /** Asks a node for a tree of files. @throws CodedError of that node, `net.peer_unreachable`, … */
-export async function askForFiles(links: FileLinks, peer: PeerId, tree: TreeRequest): Promise<Source> {
+export async function askForFiles(
+  links: FileLinks,
+  peer: PeerId,
+  tree: TreeRequest,
+): Promise<TransferSource> {
   return (await askForPath(links, peer, tree)).from
 }
 
@@ -28,22 +32,22 @@ export async function askForPath(
   links: FileLinks,
   peer: PeerId,
   tree: TreeRequest,
-): Promise<{ from: Source } & Omit<ServeAnswer, keyof Served>> {
+): Promise<{ from: TransferSource } & Omit<ServeAnswer, keyof ServedTreeAccess>> {
   const { name, isFolder, warnings, resumes, ...served } = await links.rpc.request(
     peer,
     SERVE,
     tree,
     SERVE_TIMEOUT_MS,
   )
-  return { from: await sourceAt(links, peer, served), name, isFolder, warnings, resumes }
+  return { from: await resolveTransferSource(links, peer, served), name, isFolder, warnings, resumes }
 }
 
 /** Adds the addresses at which a tree that `peer` serves is reached. @throws CodedError `net.peer_unreachable` */
-export async function sourceAt(
+export async function resolveTransferSource(
   { rpc, transport, tunnels }: FileLinks,
   peer: PeerId,
-  served: Served,
-): Promise<Source> {
+  served: ServedTreeAccess,
+): Promise<TransferSource> {
   const host = peer === transport.self ? LOOPBACK : transport.linkOf(peer)?.remoteAddress
   if (host === undefined) throw new CodedError('net.peer_unreachable', { peer: rpc.nameOf(peer) })
   const tunnelPort = peer === transport.self ? undefined : await tunnels?.portTo(peer)

@@ -8,12 +8,12 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { LIMITS, type PeerId } from '../../../base/index.ts'
 import {
-  ANSWERS,
-  firstBytes,
-  ignoreFailures,
-  join,
-  reset,
+  ignoreStreamErrors,
+  readFirstBytes,
+  resetConnection,
+  STREAM_STATUS,
   type StreamRouter,
+  spliceConnections,
 } from '../../../node/peers/index.ts'
 import { FILES_STREAM } from './messages.ts'
 
@@ -48,19 +48,19 @@ export class FileTunnels {
   }
 
   private async pass(peer: PeerId, socket: Socket): Promise<void> {
-    ignoreFailures(socket)
+    ignoreStreamErrors(socket)
     try {
       const stream = await this.streams.open(peer, AbortSignal.timeout(LIMITS.filesSilentMsMax))
       stream.write(FILES_STREAM.header)
-      const answer = await firstBytes(stream, 1)
-      if (answer?.[0] === ANSWERS.connected) join(socket, stream)
+      const answer = await readFirstBytes(stream, 1)
+      if (answer?.[0] === STREAM_STATUS.connected) spliceConnections(socket, stream)
       else {
         stream.destroy()
-        reset(socket)
+        resetConnection(socket)
       }
     } catch {
       // The files process reports the error once all routes have failed.
-      reset(socket)
+      resetConnection(socket)
     }
   }
 }

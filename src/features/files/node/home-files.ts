@@ -4,11 +4,11 @@ import { isAbsolute, join, relative } from 'node:path'
 import {
   CodedError,
   commandLine,
+  formatSize,
   LIMITS,
   type Logger,
   type PeerId,
   present,
-  sizeText,
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
@@ -22,11 +22,17 @@ import {
   type FilesProgress,
   filesOf,
   isFinal,
-  isMember,
+  isGroupRankWork,
   type TaskRecord,
 } from '../../../task/index.ts'
 import { areNested } from '../core/index.ts'
-import type { FilesClient, GitState, HomeRequest, ScanSummary, Source } from '../process/index.ts'
+import type {
+  FilesClient,
+  GitState,
+  ResultDownloadRequest,
+  ScanSummary,
+  TransferSource,
+} from '../process/index.ts'
 import { askForFiles, dropFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 
@@ -57,7 +63,7 @@ export interface FreeSpaces {
   ask(node: string): Promise<number>
 }
 
-export class HomeFiles implements ResultDownloads {
+export class SubmitterFiles implements ResultDownloads {
   private readonly init: HomeFilesInit
 
   constructor(init: HomeFilesInit) {
@@ -160,7 +166,7 @@ export class HomeFiles implements ResultDownloads {
     // Assume that the folder fits: placement rejects an unresponsive node for other reasons, which may be temporary.
     const space = await freeSpaces.ask(node).catch(() => bytes)
     if (bytes <= space) return undefined
-    throw new CodedError('files.no_room_there', { node, room: sizeText(space), needed: sizeText(bytes) })
+    throw new CodedError('files.no_room_there', { node, room: formatSize(space), needed: formatSize(bytes) })
   }
 
   async rescan({ taskId: task, folder, work }: TaskRecord): Promise<GitState | undefined> {
@@ -223,7 +229,7 @@ export class HomeFiles implements ResultDownloads {
       return undefined
     }
     const execution = resultsIdOf(record, attempt)
-    const ask = (kind: 'made' | 'held'): Promise<Source | undefined> =>
+    const ask = (kind: 'made' | 'held'): Promise<TransferSource | undefined> =>
       askForFiles(this.init, peer, { kind, execution }).catch(unlessForgotten)
     const from = (await ask('made')) ?? (await ask('held'))
     if (from === undefined) return undefined
@@ -291,14 +297,14 @@ export class HomeFiles implements ResultDownloads {
 function originOf(
   { taskId: task, folder, partOf = folder?.snapshot, work }: TaskRecord,
   attempt: Pick<EarlierAttempt, 'nodeId' | 'leaseId' | 'serial'>,
-): Omit<HomeRequest, 'execution' | 'from' | 'deletes'> {
+): Omit<ResultDownloadRequest, 'execution' | 'from' | 'deletes'> {
   const { nodeId: node } = attempt
   return {
     task,
     partOf,
     ...(folder?.snapshot && { poolCopy: `${filesOf(work)?.shared ?? task} ${node}` }),
     // The next round of a group starts from scratch, unless it has checkpoints.
-    submission: isMember(work) && filesOf(work)?.checkpoint === undefined ? task : partOf,
+    submission: isGroupRankWork(work) && filesOf(work)?.checkpoint === undefined ? task : partOf,
     folder: present(folder, 'the folder of the task').path,
     node,
     label: `${node}-${attemptLabel(attempt)}`,

@@ -2,13 +2,13 @@
 
 import { join } from 'node:path'
 import { LIMITS, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
-import { nameAmong } from '../../../base/values/index.ts'
+import { findMatchingName } from '../../../base/values/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import {
-  EndingScheduler,
+  CancellableScheduler,
+  type FeatureParts,
   type Host,
   noSuchNode,
-  type Parts,
   peerContextOf,
   type Scheduler,
   type Submission,
@@ -18,38 +18,38 @@ import {
 import { connectStream } from '../../../node/peers/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
 import { type DownloadState, isFinal, sumDownloads } from '../../../task/index.ts'
-import { taskNamed } from '../../anywhere/spec.ts'
+import { findTaskIdByName } from '../../anywhere/spec.ts'
 import { describePaths } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
-import type { Served, Source } from '../process/index.ts'
+import type { ServedTreeAccess, TransferSource } from '../process/index.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
 import { CheckpointFetcher, serveCheckpoints } from './checkpoint-fetcher.ts'
-import { Copies } from './copies.ts'
+import { CopyCoordinator } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATHS } from './copy-paths.ts'
-import { type FileLinks, isLostLink, sourceAt } from './file-links.ts'
+import { type FileLinks, isLostLink, resolveTransferSource } from './file-links.ts'
 import { FileTunnels } from './file-tunnels.ts'
-import { type FreeSpaces, HomeFiles } from './home-files.ts'
+import { type FreeSpaces, SubmitterFiles } from './home-files.ts'
 import { KeeperFiles } from './keeper-files.ts'
-import { KeptByNodes } from './kept-by-nodes.ts'
+import { KeptFilesManager } from './kept-by-nodes.ts'
 import { FILES_STREAM } from './messages.ts'
 import { answerSnapshot } from './pool-snapshots.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
 import { TaskInputs } from './task-inputs.ts'
-import { type InTask, type TaskPlace, taskPaths } from './task-paths.ts'
+import { createTaskPathResolver, type TaskPathResolver, type TaskPlace } from './task-paths.ts'
 import { WorkerFiles } from './worker-files.ts'
 
 /** Moves single files for another feature, which decides who may read them. */
 export interface FileTransfers {
   readonly client: Pick<FilesClient, 'serve' | 'stopServing' | 'relay' | 'endRelay'>
-  readonly sourceAt: (peer: PeerId, served: Served) => Promise<Source>
+  readonly sourceAt: (peer: PeerId, served: ServedTreeAccess) => Promise<TransferSource>
   readonly isLostLink: typeof isLostLink
 }
 
 type FilesService = { readonly keeperFiles: KeeperFiles; readonly transfers: FileTransfers }
 
-export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
+export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesService> {
   const { dataDir, registry, node } = host
   const { submitter, membership, features, rights, streams } = node
   const logger = host.logger.child({ room: 'files' })
@@ -58,7 +58,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
   followNetwork(host, client)
   streams.handle(FILES_STREAM, (_, stream) => connectStream(stream, client.port))
   const tunnels = new FileTunnels(streams)
-  const scheduler = new EndingScheduler(host.scheduler)
+  const scheduler = new CancellableScheduler(host.scheduler)
   const parts = {
     ...host,
     ...peerContextOf(host),
@@ -73,7 +73,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
     isAdmin: (peer: PeerId) => registry.isAdmin(peer),
     findTask: (id: TaskId) => submitter.find(id),
     recordOf: (id: TaskId) => submitter.get(id)?.task.record,
-    peerOf: (typed: string) => registry.peerOf(nameAmong(typed, registry.names()) ?? typed),
+    peerOf: (typed: string) => registry.peerOf(findMatchingName(typed, registry.names()) ?? typed),
     noSuchNode: (typed: string) => noSuchNode(typed, registry.names()),
   }
   const freeSpaces: FreeSpaces = {
@@ -84,7 +84,12 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
     ask: async (name) => (await kept.ask({ on: name, deletes: false })).roomBytes,
   }
   const keeper = new CheckpointFetcher({ ...parts, unfinished: () => submitter.unfinished() })
-  const home = new HomeFiles({ ...parts, taskIds: unpredictableTaskIds, freeSpaces, catchUp: keeper.catchUp })
+  const home = new SubmitterFiles({
+    ...parts,
+    taskIds: unpredictableTaskIds,
+    freeSpaces,
+    catchUp: keeper.catchUp,
+  })
   const keeperFiles = new KeeperFiles(parts)
   const offered = (): readonly TaskId[] => [...keeperFiles.offered().keys()]
   const paths = new ServedPaths(parts)
@@ -94,7 +99,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
     makeSpace: () => kept.cleanUp(1).then(({ copies, bytes }) => copies + bytes > 0),
     onEnded: () => kept.taskEnded(),
   })
-  const kept = new KeptByNodes({
+  const kept = new KeptFilesManager({
     ...parts,
     peers: () => registry.list().map(({ peer }) => peer),
     needs: () => taskFiles.needs(),
@@ -102,14 +107,14 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
     unfinishedTasks: () => [...submitter.unfinished().map(({ task }) => task.taskId), ...offered()],
     foldersInUse: () => [...foldersInUse(submitter.records()), ...keeperFiles.updating],
   })
-  const pathIn = taskPaths({ ...parts, placeOf: (id) => placeOf(host, id) })
-  const inTask: InTask = async (name, path, use) => {
-    const id = await taskNamed(host.control, name)
+  const pathIn = createTaskPathResolver({ ...parts, placeOf: (id) => placeOf(host, id) })
+  const inTask: TaskPathResolver = async (name, path, use) => {
+    const id = await findTaskIdByName(host.control, name)
     if (id === undefined) return undefined
     if (submitter.get(id) !== undefined) return pathIn(id, path, use)
     return host.control.as('node', FILES_CALLS).taskPath(id, { path, use })
   }
-  const copies = new Copies({ ...parts, paths, inTask })
+  const copies = new CopyCoordinator({ ...parts, paths, inTask })
   serveTaskFiles(host, { ...parts, paths, catchUp: keeper.catchUp }, taskFiles, keeperFiles)
   return {
     handlers: {
@@ -122,7 +127,10 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
     taskFiles,
     resultDownloads: home,
     folders: home,
-    service: { keeperFiles, transfers: { client, sourceAt: (...at) => sourceAt(parts, ...at), isLostLink } },
+    service: {
+      keeperFiles,
+      transfers: { client, sourceAt: (...at) => resolveTransferSource(parts, ...at), isLostLink },
+    },
     cautions: () =>
       unfetchedCautions(
         [...submitter.records().map(taskView), ...(host.hooks.one('handedTasks')?.() ?? [])],

@@ -8,8 +8,8 @@ import { type EventSink, refusalToServe, type Scheduler } from '../../../node/in
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { FilesClient, KeptList } from '../process/index.ts'
 import type { KeptRequest, KeptView } from '../spec.ts'
-import { KEPT } from './messages.ts'
-import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
+import { LIST_KEPT_FILES } from './messages.ts'
+import { FilePeers, type FilePeersInit } from './other-nodes.ts'
 import { taskOfResults } from './results-id.ts'
 import { ownerOf, type WorkerFiles } from './worker-files.ts'
 
@@ -22,7 +22,7 @@ const ALL_COPIES = Number.MAX_SAFE_INTEGER
 /** The results of a task have usually been downloaded this long after its end. */
 const MEASURE_AGAIN_MS = 30_000
 
-interface KeptByNodesInit extends OtherNodesInit {
+interface KeptByNodesInit extends FilePeersInit {
   readonly client: Pick<FilesClient, 'kept' | 'cleanUp' | 'spaceWhenEmpty'>
   readonly rpc: Rpc
   readonly scheduler: Scheduler
@@ -37,9 +37,9 @@ interface KeptByNodesInit extends OtherNodesInit {
   readonly foldersInUse?: () => readonly string[]
 }
 
-export class KeptByNodes {
+export class KeptFilesManager {
   private readonly init: KeptByNodesInit
-  private readonly nodes: OtherNodes
+  private readonly nodes: FilePeers
   /** The free space that this node advertises in its record; `undefined` until it has been measured. */
   roomBytes: number | undefined
   /** Running tasks or waiting results occupied space at the last measurement. */
@@ -48,10 +48,10 @@ export class KeptByNodes {
 
   constructor(init: KeptByNodesInit) {
     this.init = init
-    this.nodes = new OtherNodes(init)
+    this.nodes = new FilePeers(init)
     const { rpc, scheduler, transport } = init
     this.advertise(init.client.spaceWhenEmpty())
-    rpc.handle(KEPT, (question, from) => {
+    rpc.handle(LIST_KEPT_FILES, (question, from) => {
       const refusal = from === transport.self ? undefined : refusalToServe(init, 'files', from, false)
       if (refusal !== undefined) throw refusal
       return this.here(question)
@@ -64,7 +64,7 @@ export class KeptByNodes {
   async ask({ on, deletes }: KeptRequest): Promise<KeptView> {
     const peer = this.nodes.at(on)
     this.nodes.require(peer)
-    return this.init.rpc.request(peer, KEPT, { deletes }, TIMEOUT_MS)
+    return this.init.rpc.request(peer, LIST_KEPT_FILES, { deletes }, TIMEOUT_MS)
   }
 
   /** Deletes expired files, and at least `copiesMin` unused copies. @returns the number and size of the deleted copies. */

@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { NO_FIELDS, peerErrorSchema, peerRequest, type StreamKind } from '../../../node/peers/index.ts'
-import { ADMIN, ALL, GIVES, type Roles, RUNS } from '../../../node/roles/index.ts'
+import { ADMIN, ALL, EXECUTING_ROLES, type Roles, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 import { progressSchema, servedSchema } from '../process/index.ts'
 import { keptSchema } from '../spec.ts'
 
@@ -101,13 +101,13 @@ export type CopyAnswer = z.output<typeof copyAnswer>
 /** The roles that may ask for each kind of tree. */
 export const TREE_ROLES = {
   /** The folder and the checkpoints that the worker of a task needs. */
-  sent: RUNS,
-  checkpoints: RUNS,
+  sent: EXECUTING_ROLES,
+  checkpoints: EXECUTING_ROLES,
   /** The results and checkpoints of a task, for its submitter. */
-  held: GIVES,
-  checkpoint: GIVES,
-  made: GIVES,
-  complete: GIVES,
+  held: SUBMITTING_ROLES,
+  checkpoint: SUBMITTING_ROLES,
+  made: SUBMITTING_ROLES,
+  complete: SUBMITTING_ROLES,
   gathered: ADMIN,
   pending: ADMIN,
   /** Any file, for `populi cp`. */
@@ -133,7 +133,7 @@ export const LOCATE = peerRequest('files.locate', {
 })
 /** Lists checkpoints. Used only if the worker or the submitter runs version 0.2. */
 export const CHECKPOINTS = peerRequest('files.checkpoints', {
-  roles: GIVES,
+  roles: SUBMITTING_ROLES,
   input: z.object({ execution: id }),
   output: checkpointsAnswer,
 })
@@ -150,7 +150,7 @@ export const END_COPY = peerRequest('files.end_copy', {
   output: NO_FIELDS,
 })
 /** Asks which folders and results a node keeps. */
-export const KEPT = peerRequest('files.kept', {
+export const LIST_KEPT_FILES = peerRequest('files.kept', {
   roles: ADMIN,
   input: z.object({ deletes: z.boolean() }),
   output: keptSchema,

@@ -3,7 +3,7 @@
 import { CodedError, type NodeId, type PeerId } from '../../../base/index.ts'
 import { type RuleContext, refusalToUse, type Transport } from '../../../node/index.ts'
 
-export interface OtherNodesInit extends RuleContext {
+export interface FilePeersInit extends RuleContext {
   readonly transport: Transport
   readonly peerOf: (node: string) => PeerId | undefined
   readonly noSuchNode: (node: string) => CodedError
@@ -11,10 +11,10 @@ export interface OtherNodesInit extends RuleContext {
   readonly isTooOld: (peer: PeerId) => boolean
 }
 
-export class OtherNodes {
-  private readonly init: OtherNodesInit
+export class FilePeers {
+  private readonly init: FilePeersInit
 
-  constructor(init: OtherNodesInit) {
+  constructor(init: FilePeersInit) {
     this.init = init
   }
 

@@ -4,14 +4,14 @@ import { CodedError, present } from '../../../base/index.ts'
 import { describePaths } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import type { SnapshotRequest, SnapshotView } from '../spec.ts'
-import type { HomeFiles } from './home-files.ts'
+import type { SubmitterFiles } from './home-files.ts'
 
 const CHANGED = 'the folder has changed since the first call of this pool, and only a new pool gets'
 const LEFT_OUT = 'not uploaded unless `with_` names them'
 const UNSAVED = 'the store has no space for the largest files, so do not change them while the pool runs'
 
 export async function answerSnapshot(
-  home: HomeFiles,
+  home: SubmitterFiles,
   client: FilesClient,
   { does, request, untilUnixMs = Number.MAX_VALUE }: SnapshotRequest,
 ): Promise<SnapshotView> {

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
 import type { Transport } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
-import type { Guard } from '../../../node/roles/index.ts'
+import type { RoleGuard } from '../../../node/roles/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
-import type { FilesClient, Served, Tree } from '../process/index.ts'
+import type { FilesClient, ServedTreeAccess, Tree } from '../process/index.ts'
 import { type PathRequest, RELEASE, SERVE, TREE_ROLES, type TreeRequest } from './messages.ts'
 import type { ServedPaths } from './served-paths.ts'
 import type { TaskInputs } from './task-inputs.ts'
@@ -16,7 +16,7 @@ import { workspaceOf } from './worker-files.ts'
 interface ServedFilesInit {
   readonly rpc: Rpc
   readonly transport: Pick<Transport, 'self'>
-  readonly rights: Guard
+  readonly rights: RoleGuard
   readonly client: FilesClient
   readonly paths: ServedPaths
   readonly inputs: Pick<TaskInputs, 'serve'>
@@ -59,7 +59,7 @@ export function serveFiles(init: ServedFilesInit): void {
     return { kind: 'path', path: join(folder, name), ...(within !== undefined && { within }) }
   }
   /** A crash can leave results in a copy before the journal knows of their execution. */
-  const serve = (tree: Tree): Promise<Served> =>
+  const serve = (tree: Tree): Promise<ServedTreeAccess> =>
     client.serve(tree).catch(async (thrown: unknown) => {
       if (tree.kind !== 'held' || toCodedError(thrown).code !== 'files.forgotten' || isAtWork(tree.execution))
         throw thrown

@@ -2,15 +2,15 @@
 
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
 import {
-  CHECK_MS,
+  ACCESS_CHECK_MS,
   type EventSink,
+  KEEP_CONNECTED_MS,
   type RuleContext,
   refusalToServe,
   refusalToUse,
   type Scheduler,
   type StopTimer,
   type Transport,
-  WANTED_MS,
 } from '../../../node/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import type { CopyPaths } from './copy-paths.ts'
@@ -74,7 +74,7 @@ export class ServedPaths {
         got: this.offers.size + 1,
         max: LIMITS.copiesMax,
       })
-    const stopChecks = this.init.scheduler.every(CHECK_MS, () => this.check(key, from, request))
+    const stopChecks = this.init.scheduler.every(ACCESS_CHECK_MS, () => this.check(key, from, request))
     const offer: Offer = { peer: from, stopChecks, id: undefined }
     this.offers.set(key, offer)
     try {
@@ -102,7 +102,7 @@ export class ServedPaths {
 
   private check(key: string, from: PeerId, request: PathRequest): void {
     if (this.refusal(from, request, true) !== undefined) this.withdraw(key)
-    else this.init.transport.want(from, WANTED_MS)
+    else this.init.transport.want(from, KEEP_CONNECTED_MS)
   }
 
   private record(from: PeerId, name: string): void {

@@ -38,7 +38,7 @@ exec "$@"
 `
 
 /** @param folder the folder copy. @returns the command preceded by its setup, or unmodified if nothing changed since the last setup. */
-export function afterSetup(
+export function wrapWithSetup(
   command: Command,
   folder: string,
   { run, when }: NonNullable<UploadedFolder['setup']>,
@@ -53,7 +53,7 @@ export function afterSetup(
   const [last, ...made] = contentIn(dirname(file), basename(file)).toString().trimEnd().split('\n')
   const isWhole = last === state && made.every((name) => statOf(join(folder, name)) !== undefined)
   if (isWhole && !isReplaced(folder, made, when)) return command
-  if (last !== '') writeFileSync(existingSetupFile(folder), '')
+  if (last !== '') writeFileSync(ensureSetupFile(folder), '')
   const env = {
     ...command.env,
     POPULI_SETUP: run,
@@ -68,7 +68,7 @@ export const hasSetupEnded = (folder: string): boolean =>
   /^\w{64}\n/.test(contentIn(dirname(folder), basename(setupFileOf(folder))).toString())
 
 /** Only a file that exists can be mounted into a container or sandbox. */
-export function existingSetupFile(folder: string): string {
+export function ensureSetupFile(folder: string): string {
   const file = setupFileOf(folder)
   // The last command may have removed the file's permissions.
   if (existsSync(file)) chmodSync(file, 0o600)

@@ -3,8 +3,8 @@
 import type { ExecutionId } from '../../../base/index.ts'
 import { executionIdOf, type Scheduler, sleep } from '../../../node/index.ts'
 import { filesOf, type OfferRecord } from '../../../task/index.ts'
-import type { FilesClient, Filled } from '../process/index.ts'
-import { Turns } from '../process/index.ts'
+import type { FilesClient, FilledWorkspace } from '../process/index.ts'
+import { KeyedSerialQueue } from '../process/index.ts'
 import { resultsIdOf } from './results-id.ts'
 import { hasSetupEnded } from './setup.ts'
 
@@ -13,21 +13,25 @@ const POLL_MS = 50
 interface Member {
   readonly array: string
   readonly execution: string
-  readonly copy: Filled
+  readonly copy: FilledWorkspace
   hasStarted: boolean
 }
 
 export class SharedCopies {
   private readonly init: { readonly client: FilesClient; readonly scheduler: Scheduler }
   private readonly members = new Map<ExecutionId, Member>()
-  private readonly turns = new Turns()
+  private readonly turns = new KeyedSerialQueue()
 
   constructor(init: SharedCopies['init']) {
     this.init = init
   }
 
   /** Without `--shared-folder`, this only calls `fill`. */
-  async enter(record: OfferRecord, signal: AbortSignal, fill: () => Promise<Filled>): Promise<Filled> {
+  async enter(
+    record: OfferRecord,
+    signal: AbortSignal,
+    fill: () => Promise<FilledWorkspace>,
+  ): Promise<FilledWorkspace> {
     const { shared, setup } = (record.work && filesOf(record.work)) ?? {}
     if (shared === undefined) return fill()
     const [array, execution] = [`${record.submitter} ${shared}`, resultsIdOf(record, record)]

@@ -30,21 +30,25 @@ export type TaskPlace = Pick<
   readonly demand?: TaskRecord['demand']
 }
 
-export type End = CopyRequestView['from'] & {
+export type CopyEndpoint = CopyRequestView['from'] & {
   /** Called with the local destination path once this source has been copied to this machine. */
   readonly onCopiedHere?: (place: string) => Promise<void>
 }
 
 /** @returns `undefined` when no task has the name. @throws CodedError */
-export type InTask = (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined>
+export type TaskPathResolver = (
+  name: string,
+  path: string,
+  use: 'source' | 'target',
+) => Promise<CopyEndpoint | undefined>
 
 /** Also answers `LOCATE` requests from other nodes about their tasks on this node. */
-export function taskPaths({
+export function createTaskPathResolver({
   rpc,
   client,
   lacksLiveResults,
   placeOf,
-}: TaskPathsInit): (id: TaskId, path: string, use: 'source' | 'target') => Promise<End> {
+}: TaskPathsInit): (id: TaskId, path: string, use: 'source' | 'target') => Promise<CopyEndpoint> {
   const locate = async (
     { owner, ...asked }: Request<'locate'> & { readonly owner?: string | undefined },
     submitter: PeerId,

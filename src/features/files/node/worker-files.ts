@@ -21,10 +21,10 @@ import {
   type OfferRecord,
   type Outcome,
 } from '../../../task/index.ts'
-import { type FilesClient, type Filled, staysIn } from '../process/index.ts'
+import { type FilesClient, type FilledWorkspace, staysInsideFolder } from '../process/index.ts'
 import { askForFiles, askForPath, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
-import { afterSetup, existingSetupFile } from './setup.ts'
+import { ensureSetupFile, wrapWithSetup } from './setup.ts'
 import { SharedCopies } from './shared-copies.ts'
 
 /** After this time without a byte, the lease is released. The received data is kept for the next attempt. */
@@ -59,7 +59,7 @@ interface Watched {
 export class WorkerFiles implements TaskFiles {
   private readonly init: WorkerFilesInit
   /** The copies of running executions. */
-  private readonly folders = new Map<ExecutionId, Pick<Filled, 'folder' | 'git'>>()
+  private readonly folders = new Map<ExecutionId, Pick<FilledWorkspace, 'folder' | 'git'>>()
   /** Maps results ids to workspace ids, for executions that have a folder copy or are receiving one. */
   private readonly taking = new Map<string, string>()
   /** Where running executions have their checkpoints, by the id of their results. */
@@ -92,7 +92,7 @@ export class WorkerFiles implements TaskFiles {
     const uploaded = filesOf(present((around ?? record).work, 'the work of what runs'))
     const inside = { ...command, env, cwd: join(root, uploaded?.inside ?? ''), at_home: false }
     return around === undefined && uploaded?.setup !== undefined
-      ? afterSetup(inside, root, uploaded.setup)
+      ? wrapWithSetup(inside, root, uploaded.setup)
       : inside
   }
 
@@ -100,7 +100,7 @@ export class WorkerFiles implements TaskFiles {
     const root = this.folders.get(executionIdOf(record))?.folder
     if (root === undefined) return []
     const hasSetup = record.work !== undefined && filesOf(record.work)?.setup !== undefined
-    return hasSetup ? [root, existingSetupFile(root)] : [root]
+    return hasSetup ? [root, ensureSetupFile(root)] : [root]
   }
 
   async bring(
@@ -193,7 +193,7 @@ export class WorkerFiles implements TaskFiles {
     const watched = this.checkpoints.get(execution)
     if (watched === undefined) return undefined
     const { copy, below, isOfGuest } = watched
-    return isOfGuest && !staysIn(copy, below) ? undefined : join(copy, below)
+    return isOfGuest && !staysInsideFolder(copy, below) ? undefined : join(copy, below)
   }
 
   readonly guestCopyOf = (execution: string): string | undefined => {

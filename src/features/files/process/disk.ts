@@ -29,7 +29,7 @@ export function statIfExists(path: string, stat = lstatSync): Stats | undefined 
 }
 
 /** Whether a path that another machine has named stays in a folder: it has no `..`, and passes no link that a command has made. */
-export function staysIn(folder: string, path: string): boolean {
+export function staysInsideFolder(folder: string, path: string): boolean {
   const names = path.split('/')
   const isPlain = (name: string, at: number): boolean =>
     name !== '..' && statIfExists([folder, ...names.slice(0, at + 1)].join('/'))?.isSymbolicLink() !== true
@@ -44,12 +44,12 @@ export const namesIn = (folder: string): string[] =>
   statIfExists(folder) === undefined ? [] : readdirSync(folder)
 
 /** An empty file counts as missing, because a write to a full disk leaves one behind. */
-export function textOf(path: string): string | undefined {
+export function readNonEmptyText(path: string): string | undefined {
   return (statIfExists(path) && readFileSync(path, 'utf8')) || undefined
 }
 
 /** Writes atomically: a crash of this process leaves either the old or the new content. */
-export function writeWhole(path: string, content: string | Uint8Array): void {
+export function writeViaRename(path: string, content: string | Uint8Array): void {
   writeFileSync(`${path}.new`, content)
   renameSync(`${path}.new`, path)
 }
@@ -69,7 +69,7 @@ export function makeWritable(location: string): void {
 }
 
 /** The size of the disk that holds `folder`, and what an ordinary account can still write to it. */
-export function diskOf(folder: string): { readonly totalBytes: number; readonly freeBytes: number } {
+export function readDiskSpace(folder: string): { readonly totalBytes: number; readonly freeBytes: number } {
   const { blocks, bavail, bsize } = statfsSync(folder)
   return { totalBytes: blocks * bsize, freeBytes: bavail * bsize }
 }
@@ -87,7 +87,7 @@ export function removeTree(path: string): void {
 }
 
 /** An asynchronous `removeTree`, which does not block transfers. */
-export async function removeTreeSlowly(path: string): Promise<void> {
+export async function removeTreeAsync(path: string): Promise<void> {
   try {
     await rm(path, ALL)
   } catch (thrown) {
@@ -99,7 +99,7 @@ export async function removeTreeSlowly(path: string): Promise<void> {
  * Runs `work` in a folder, because `stat` is a fifth faster with relative paths. `work` must be synchronous, because
  * the working directory belongs to the whole process.
  */
-export function inFolder<Result>(folder: string, work: () => Result): Result {
+export function withWorkingDirectory<Result>(folder: string, work: () => Result): Result {
   const before = cwd()
   chdir(folder)
   try {
@@ -112,7 +112,7 @@ export function inFolder<Result>(folder: string, work: () => Result): Result {
 let machine = 'this machine'
 
 /** Sets the machine name used in read errors, which are also shown on the peer. */
-export function nameMachine(name: string): void {
+export function setMachineNameForErrors(name: string): void {
   machine = name
 }
 
@@ -123,7 +123,7 @@ export function readError(cause: unknown, path: string): CodedError {
 }
 
 /** Adds the path to read errors, which lack it when reading from a descriptor. @throws CodedError `files.unreadable` */
-export function reading<Result>(path: string, read: () => Result): Result {
+export function wrapReadErrors<Result>(path: string, read: () => Result): Result {
   try {
     return read()
   } catch (cause) {
@@ -134,7 +134,7 @@ export function reading<Result>(path: string, read: () => Result): Result {
 const FULL = ['ENOSPC', 'EDQUOT']
 
 /** Turns a full disk into `files.disk_full`, and leaves every other error as it is. */
-export const fullDiskOr = (cause: unknown, path: string): unknown =>
+export const mapDiskFullError = (cause: unknown, path: string): unknown =>
   FULL.includes(codeOf(cause)) ? writeError(cause, path) : cause
 
 /** Turns a system error of a write into a `CodedError` that the user can act on. */

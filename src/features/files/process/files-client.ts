@@ -7,28 +7,28 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { CodedError, conform, LIMITS, type Logger } from '../../../base/index.ts'
+import { CodedError, LIMITS, type Logger, validateDecoded } from '../../../base/index.ts'
 import { spaceAvailable } from '../core/index.ts'
-import { diskOf } from './disk.ts'
+import { readDiskSpace } from './disk.ts'
 import {
-  type Answer,
-  answerSchema,
-  type CleanedUp,
   type CleanUpRequest,
-  type Copied,
+  type CleanUpSummary,
+  type CollectedResults,
   type CopyRequest,
-  type Filled,
+  type CopySummary,
+  type DownloadSummary,
+  type FilesIpcRequest,
+  type FilesIpcResponse,
+  type FilledWorkspace,
   type FillRequest,
-  type Held,
-  type Home,
-  type HomeRequest,
+  filesIpcResponseSchema,
   type KeptList,
   OPERATIONS,
   type OperationName,
   type Progress,
-  type Question,
   type Request,
   type Result,
+  type ResultDownloadRequest,
   type ScanRequest,
   type ScanSummary,
   type Tree,
@@ -106,7 +106,11 @@ export class FilesClient {
   }
 
   /** Makes a workspace equal to a served tree. A repeated call gives the same result. */
-  fill(request: FillRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Filled> {
+  fill(
+    request: FillRequest,
+    report: (progress: Progress) => void,
+    signal?: AbortSignal,
+  ): Promise<FilledWorkspace> {
     return this.call('fill', request, { report, signal })
   }
 
@@ -114,17 +118,29 @@ export class FilesClient {
    * Moves what a command has made or changed out of its workspace. Nothing of the command may be left running.
    * @param keptMs how long it is kept.
    */
-  collect(execution: string, keptMs: number = LIMITS.resultsKeptMs, hasExited = false): Promise<Held> {
+  collect(
+    execution: string,
+    keptMs: number = LIMITS.resultsKeptMs,
+    hasExited = false,
+  ): Promise<CollectedResults> {
     return this.call('collect', { execution, keptMs, hasExited })
   }
 
   /** Puts the results of an execution into the user's folder. */
-  bringHome(request: HomeRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Home> {
+  bringHome(
+    request: ResultDownloadRequest,
+    report: (progress: Progress) => void,
+    signal?: AbortSignal,
+  ): Promise<DownloadSummary> {
     return this.call('bringHome', request, { report, signal })
   }
 
   /** Copies a served file or folder to a path of the user. */
-  copy(request: CopyRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Copied> {
+  copy(
+    request: CopyRequest,
+    report: (progress: Progress) => void,
+    signal?: AbortSignal,
+  ): Promise<CopySummary> {
     return this.call('copy', request, { report, signal })
   }
 
@@ -156,11 +172,11 @@ export class FilesClient {
     const { folder } = this.init
     return existsSync(folder)
       ? undefined
-      : spaceAvailable({ copies: [], results: [], disk: diskOf(dirname(folder)) })
+      : spaceAvailable({ copies: [], results: [], disk: readDiskSpace(dirname(folder)) })
   }
 
   /** @returns `undefined`, without starting the files process, if nothing was ever stored. */
-  async cleanUp(request: CleanUpRequest): Promise<CleanedUp | undefined> {
+  async cleanUp(request: CleanUpRequest): Promise<CleanUpSummary | undefined> {
     return existsSync(this.init.folder) ? this.call('cleanUp', request) : undefined
   }
 
@@ -196,7 +212,7 @@ export class FilesClient {
     signal?.addEventListener('abort', abort, { once: true })
     process.send({ kind: 'call', call, operation, request })
     try {
-      const result = conform(OPERATIONS[operation].result, await promise, `answer to ${operation}`)
+      const result = validateDecoded(OPERATIONS[operation].result, await promise, `answer to ${operation}`)
       return result as Result<Name>
     } finally {
       signal?.removeEventListener('abort', abort)
@@ -236,7 +252,7 @@ export class FilesClient {
     this.relays.clear()
   }
 
-  private take(answer: Answer): void {
+  private take(answer: FilesIpcResponse): void {
     const call = this.calls.get(answer.call)
     if (answer.kind === 'progress') call?.report(answer.progress)
     else if (answer.kind === 'result') call?.resolve(answer.result)
@@ -259,7 +275,7 @@ interface FilesProcessInit {
   readonly folder: string
   readonly node: string
   readonly logger: Logger
-  readonly onAnswer: (answer: Answer) => void
+  readonly onAnswer: (answer: FilesIpcResponse) => void
   /** Called once, when the process has ended or cannot be started. */
   readonly onEnd: () => void
 }
@@ -281,7 +297,7 @@ class FilesProcess {
       this.stderrTail = `${this.stderrTail}${text}`.slice(-LIMITS.filesLastWordsCharsMax)
     })
     this.child.on('message', (message) =>
-      onAnswer(conform(answerSchema, message, 'answer of the files process')),
+      onAnswer(validateDecoded(filesIpcResponseSchema, message, 'answer of the files process')),
     )
     let hasEnded = false
     const end = (how: string): void => {
@@ -294,7 +310,7 @@ class FilesProcess {
     this.child.on('close', (code, signal) => end(`ended with ${signal ?? `code ${code}`}`))
   }
 
-  send(question: Question): void {
+  send(question: FilesIpcRequest): void {
     // A failure means that the process has ended, which `close` reports.
     this.child.send(question, () => undefined)
   }

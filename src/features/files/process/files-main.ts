@@ -6,23 +6,23 @@
  */
 import { flushCompileCache } from 'node:module'
 import { resolve } from 'node:path'
-import { CodedError, conform, present, toCodedError } from '../../../base/index.ts'
-import { nameMachine } from './disk.ts'
-import { FilesWork } from './files-work.ts'
-import { type Answer, type Question, questionSchema } from './operations.ts'
-import type { Running } from './transfer/transfer.ts'
+import { CodedError, present, toCodedError, validateDecoded } from '../../../base/index.ts'
+import { setMachineNameForErrors } from './disk.ts'
+import { FilesOperationRunner } from './files-work.ts'
+import { type FilesIpcRequest, type FilesIpcResponse, filesIpcRequestSchema } from './operations.ts'
+import type { FilesOperationContext } from './transfer/transfer.ts'
 
-if (process.argv[3] !== undefined) nameMachine(process.argv[3])
-const work = new FilesWork(resolve(present(process.argv[2], 'the folder')))
+if (process.argv[3] !== undefined) setMachineNameForErrors(process.argv[3])
+const work = new FilesOperationRunner(resolve(present(process.argv[2], 'the folder')))
 const running = new Map<number, AbortController>()
 
-const answer = (message: Answer): void => void process.send?.(message)
+const answer = (message: FilesIpcResponse): void => void process.send?.(message)
 
-async function execute({ call, operation, request }: Question & { kind: 'call' }): Promise<void> {
+async function execute({ call, operation, request }: FilesIpcRequest & { kind: 'call' }): Promise<void> {
   const abort = new AbortController()
   running.set(call, abort)
   try {
-    const report: Running = {
+    const report: FilesOperationContext = {
       signal: abort.signal,
       report: (progress) => answer({ kind: 'progress', call, progress }),
     }
@@ -45,7 +45,7 @@ process.chdir('/')
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)
 process.on('disconnect', () => process.exit(0))
 process.on('message', (message) => {
-  const question = conform(questionSchema, message, 'question to the files process')
+  const question = validateDecoded(filesIpcRequestSchema, message, 'question to the files process')
   if (question.kind === 'abort') running.get(question.call)?.abort()
   else void execute(question)
 })

@@ -1,51 +1,51 @@
 import { join } from 'node:path'
-import { conform } from '../../../base/index.ts'
+import { validateDecoded } from '../../../base/index.ts'
 import { describePaths } from '../core/index.ts'
 import { KeptFiles, sizeOnDisk } from './copies/kept-files.ts'
 import { WorkerCopies } from './copies/worker-copies.ts'
-import { fullDiskOr } from './disk.ts'
-import { bringGathered } from './migrations/gathered.ts'
+import { mapDiskFullError } from './disk.ts'
+import { downloadGatheredResults } from './migrations/gathered.ts'
 import { KeeperCopies } from './migrations/keeper-copies.ts'
 import { removeUnusedPacks } from './migrations/packs.ts'
 import {
-  type CleanedUp,
   type CleanUpRequest,
-  type Copied,
+  type CleanUpSummary,
   type CopyRequest,
+  type CopySummary,
   OPERATIONS,
   type OperationName,
   type Request,
   type Result,
   type ScanRequest,
   type ScanSummary,
-  type Served,
+  type ServedTreeAccess,
   type Tree,
 } from './operations.ts'
 import { Downloads } from './placing/downloads.ts'
-import { Checkpoints, settledIn } from './store/checkpoints.ts'
-import { pendingTree, receiveSnapshot } from './store/keeping.ts'
+import { Checkpoints, listSettledCheckpoints } from './store/checkpoints.ts'
+import { nextPendingResultTree, receiveSnapshot } from './store/keeping.ts'
 import { Snapshots } from './store/snapshots.ts'
 import { Store } from './store/store.ts'
-import { NEWER, TaskFolders } from './store/task-folder.ts'
+import { NOT_IN_SNAPSHOT_WARNING, TaskFolders } from './store/task-folder.ts'
 import { hashedName } from './transfer/blocks.ts'
 import { copyTree } from './transfer/copy.ts'
-import { pathTree, treeWithin } from './transfer/path-tree.ts'
+import { confinedPathTree, pathTree } from './transfer/path-tree.ts'
 import { PlacedTree } from './transfer/placed.ts'
 import { Relays } from './transfer/relays.ts'
-import { doubtHost } from './transfer/secure-channel.ts'
+import { shortenIdleTimeoutForHost } from './transfer/secure-channel.ts'
 import type { ServedTree, TreeSource } from './transfer/served-tree.ts'
-import type { Running } from './transfer/transfer.ts'
+import type { FilesOperationContext } from './transfer/transfer.ts'
 import { TreeServer } from './transfer/tree-server.ts'
 
 type Operations = {
   readonly [Name in OperationName]: (
     request: Request<Name>,
-    running: Running,
+    running: FilesOperationContext,
   ) => Result<Name> | Promise<Result<Name>>
 }
 
 /** The operations of the files process. */
-export class FilesWork {
+export class FilesOperationRunner {
   private readonly folder: string
   private readonly store: Store
   private readonly folders: TaskFolders
@@ -57,11 +57,11 @@ export class FilesWork {
   private readonly server = new TreeServer()
   private readonly relays = new Relays()
   /** Keyed by the JSON of the `Tree`. */
-  private readonly served = new Map<string, Promise<Served>>()
+  private readonly served = new Map<string, Promise<ServedTreeAccess>>()
 
   private readonly operations: Operations = {
     listenOn: ({ hosts }) => this.server.listenOn(hosts),
-    doubtHost: ({ host }) => doubtHost(host),
+    doubtHost: ({ host }) => shortenIdleTimeoutForHost(host),
     scan: (request) => this.scan(request),
     edits: (request) => new Snapshots(this.store).edits(request),
     join: (request) => this.copies.join(request),
@@ -71,7 +71,7 @@ export class FilesWork {
     stopServing: ({ id }) => this.stopServing(id),
     fill: (request, running) => this.copies.fill(request, running),
     updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
-    bringGathered: (request, running) => bringGathered(this.downloads, request, running),
+    bringGathered: (request, running) => downloadGatheredResults(this.downloads, request, running),
     recordDownloaded: (request) => this.keeperCopies.recordDownloaded(request),
     restore: (request, running) => this.copies.restore(request, running),
     collect: (request) => this.copies.collect(request),
@@ -87,7 +87,7 @@ export class FilesWork {
     relay: (request, running) => this.relays.relay(request, running),
     endRelay: ({ id }) => this.relays.end(id),
     syncCheckpoints: (request, running) => this.checkpoints.sync(request, running),
-    settled: ({ folder }) => [...settledIn(folder, Date.now())],
+    settled: ({ folder }) => [...listSettledCheckpoints(folder, Date.now())],
     keepCheckpoint: (request, running) => this.checkpoints.keep(request, running),
     forget: (what) => this.forget(what),
     kept: () => this.list(),
@@ -106,13 +106,20 @@ export class FilesWork {
     this.downloads = new Downloads(this.store, this.folders, this.checkpoints)
   }
 
-  async execute(operation: OperationName, request: unknown, running: Running): Promise<unknown> {
-    const execute = this.operations[operation] as (request: unknown, running: Running) => unknown
-    const checked = conform(OPERATIONS[operation].request, request, `request to ${operation}`)
+  async execute(
+    operation: OperationName,
+    request: unknown,
+    running: FilesOperationContext,
+  ): Promise<unknown> {
+    const execute = this.operations[operation] as (
+      request: unknown,
+      running: FilesOperationContext,
+    ) => unknown
+    const checked = validateDecoded(OPERATIONS[operation].request, request, `request to ${operation}`)
     try {
       return await execute(checked, running)
     } catch (cause) {
-      throw fullDiskOr(cause, this.folder)
+      throw mapDiskFullError(cause, this.folder)
     }
   }
 
@@ -126,11 +133,11 @@ export class FilesWork {
     const folder = this.folders.of(tree)
     return {
       warnings: folder.update(tree.round),
-      newer: describePaths({ [NEWER]: folder.tree.about?.newer ?? [] }),
+      newer: describePaths({ [NOT_IN_SNAPSHOT_WARNING]: folder.tree.about?.newer ?? [] }),
     }
   }
 
-  private serve(tree: Tree): Promise<Served> {
+  private serve(tree: Tree): Promise<ServedTreeAccess> {
     const name = JSON.stringify(tree)
     const running = this.served.get(name)
     if (running !== undefined) return running
@@ -164,11 +171,11 @@ export class FilesWork {
       case 'checkpoints':
         return this.checkpoints.tree(tree.task)
       case 'pending':
-        return pendingTree(this.store, tree.copy, tree.after)
+        return nextPendingResultTree(this.store, tree.copy, tree.after)
       case 'gathered':
         return this.keeperCopies.gathered(tree.copy)
       case 'path':
-        return tree.within === undefined ? pathTree(tree.path) : treeWithin(tree.within, tree.path)
+        return tree.within === undefined ? pathTree(tree.path) : confinedPathTree(tree.within, tree.path)
     }
   }
 
@@ -178,7 +185,7 @@ export class FilesWork {
     return null
   }
 
-  private async copy(request: CopyRequest, running: Running): Promise<Copied> {
+  private async copy(request: CopyRequest, running: FilesOperationContext): Promise<CopySummary> {
     return (await copyTree({ ...request, records: this.recordsOf(request.to) }, running)).copied
   }
 
@@ -214,7 +221,7 @@ export class FilesWork {
     }
   }
 
-  private async cleanUp(request: CleanUpRequest): Promise<CleanedUp> {
+  private async cleanUp(request: CleanUpRequest): Promise<CleanUpSummary> {
     this.copies.collectAllBut(request.executions)
     removeUnusedPacks(this.folder, request.unfinished ?? request.tasks)
     const ofKeeper = await this.keeperCopies.cleanUp(request.folders ?? [], request.copiesMin > 0)

@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import { z } from 'zod'
 import { bytesSchema, CodedError, decode, encode } from '../../../base/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
-import { folderNameOf, removeTree, tryRead, writeWhole } from './disk.ts'
-import { staysSchema } from './operations.ts'
-import { aboutSchema, submittedSchema } from './transfer/wire.ts'
+import { folderNameOf, removeTree, tryRead, writeViaRename } from './disk.ts'
+import { pathLeftOnWorkerSchema } from './operations.ts'
+import { submittedSchema, treeMetadataSchema } from './transfer/wire.ts'
 
 const noticesSchema = z.object({
-  about: aboutSchema.optional(),
+  about: treeMetadataSchema.optional(),
   snapshot: submittedSchema
     .extend({
       /** The newest logged result that was in the folder. */
@@ -28,7 +28,7 @@ const noticesSchema = z.object({
   /** Results that were changed after this time may be incomplete. */
   completeUntilMs: z.number().optional(),
   /** The paths that the command has written and that stay in its copy. */
-  stays: z.array(staysSchema).optional(),
+  stays: z.array(pathLeftOnWorkerSchema).optional(),
 })
 type Notices = Readonly<z.infer<typeof noticesSchema>>
 
@@ -65,7 +65,7 @@ export class KeptTrees {
     const { entries: _, ...rest } = tree
     mkdirSync(this.folderOf(id), { recursive: true })
     const path = join(this.folderOf(id), 'manifest')
-    writeWhole(path, encode({ hashes: [], ...rest, manifest }))
+    writeViaRename(path, encode({ hashes: [], ...rest, manifest }))
     this.newest = { id, tree: { ...tree, manifest } }
     return this.newest.tree
   }

@@ -48,7 +48,7 @@ export const servedSchema = z.strictObject({
   /** The version of the transfer protocol. Absent: 1. */
   version: z.int().positive().optional(),
 })
-export type Served = z.infer<typeof servedSchema>
+export type ServedTreeAccess = z.infer<typeof servedSchema>
 
 /** The hosts are tried in parallel, and the first one that answers is used. */
 const sourceSchema = z.object({
@@ -57,7 +57,7 @@ const sourceSchema = z.object({
   /** A local port that tunnels to the same source. It is tried last, because it is slower. */
   tunnelPort: z.int().optional(),
 })
-export interface Source extends Served {
+export interface TransferSource extends ServedTreeAccess {
   readonly hosts: readonly string[]
   readonly tunnelPort?: number | undefined
 }
@@ -85,13 +85,13 @@ const leftOutSchema = z.strictObject({
 const paths = z.array(z.string())
 
 /** A path that a command created, and that stays on the worker instead of being downloaded. */
-export const staysSchema = z.strictObject({
+export const pathLeftOnWorkerSchema = z.strictObject({
   path: z.string(),
   because: z.enum(['machine', 'kept', 'leads_out', 'too_deep', 'outside']),
 })
-export type Stays = z.infer<typeof staysSchema>
+export type PathLeftOnWorker = z.infer<typeof pathLeftOnWorkerSchema>
 
-export const homeSchema = z.strictObject({
+export const downloadSummarySchema = z.strictObject({
   files: count,
   bytes: count,
   /** The 20 largest files, largest first. */
@@ -231,7 +231,7 @@ export const OPERATIONS = {
   },
   bringPending: {
     request: z.strictObject({ ...homeRequest, from: sourceSchema }),
-    result: z.strictObject({ home: homeSchema, id: z.string() }).nullable(),
+    result: z.strictObject({ home: downloadSummarySchema, id: z.string() }).nullable(),
   },
   /** Brings a keeper's copy up to date with a snapshot. Results that were not downloaded stay. */
   updateKeeperCopy: {
@@ -249,7 +249,7 @@ export const OPERATIONS = {
   /** Downloads a tree of the kind `gathered`. */
   bringGathered: {
     request: z.strictObject({ ...homeRequest, from: sourceSchema }),
-    result: z.strictObject({ home: homeSchema, hash: z.string(), isEmpty: z.boolean() }),
+    result: z.strictObject({ home: downloadSummarySchema, hash: z.string(), isEmpty: z.boolean() }),
   },
   /** Records that the owner has downloaded the tree with this hash. */
   recordDownloaded: { request: z.strictObject({ copy: z.string(), hash: z.string() }), result: z.null() },
@@ -267,7 +267,7 @@ export const OPERATIONS = {
       deleted: paths,
       /** New folders without content. */
       folders: count.optional(),
-      stays: z.array(staysSchema).optional(),
+      stays: z.array(pathLeftOnWorkerSchema).optional(),
     }),
   },
   /** Resolves a path of an execution to its current location: in the folder copy, or among the held results. */
@@ -288,10 +288,13 @@ export const OPERATIONS = {
       isLayer: z.boolean().optional(),
       deletes: z.boolean(),
     }),
-    result: homeSchema,
+    result: downloadSummarySchema,
   },
   /** Puts the checkpoints that are kept for a task into the folder `below` of the user's folder. */
-  placeCheckpoints: { request: z.strictObject({ ...homeRequest, below: z.string() }), result: homeSchema },
+  placeCheckpoints: {
+    request: z.strictObject({ ...homeRequest, below: z.string() }),
+    result: downloadSummarySchema,
+  },
   /** Records that the files which `copy` has put at `to` are early versions of a running task's results. */
   recordCopied: {
     request: z.strictObject({ task: z.string(), folder: z.string(), to: z.string() }),
@@ -379,20 +382,20 @@ type Sent<Value> = Value extends readonly (infer Item)[]
 export type ScanRequest = Request<'scan'>
 export type ScanSummary = Result<'scan'>
 export type FillRequest = Request<'fill'>
-export type Filled = Result<'fill'>
-export type Held = Result<'collect'>
-export type HomeRequest = Request<'bringHome'>
-export type Home = Result<'bringHome'>
+export type FilledWorkspace = Result<'fill'>
+export type CollectedResults = Result<'collect'>
+export type ResultDownloadRequest = Request<'bringHome'>
+export type DownloadSummary = Result<'bringHome'>
 export type CopyRequest = Request<'copy'>
-export type Copied = Result<'copy'>
+export type CopySummary = Result<'copy'>
 export type KeptList = Result<'kept'>
 export type CleanUpRequest = Request<'cleanUp'>
-export type CleanedUp = Result<'cleanUp'>
+export type CleanUpSummary = Result<'cleanUp'>
 
 const call = z.int().min(0)
 
 /** A message from the node to the files process. `request` is validated by the schema of its operation. */
-export const questionSchema = z.discriminatedUnion('kind', [
+export const filesIpcRequestSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('call'),
     call,
@@ -401,10 +404,10 @@ export const questionSchema = z.discriminatedUnion('kind', [
   }),
   z.strictObject({ kind: z.literal('abort'), call }),
 ])
-export type Question = z.infer<typeof questionSchema>
+export type FilesIpcRequest = z.infer<typeof filesIpcRequestSchema>
 
 /** A message from the files process to the node. */
-export const answerSchema = z.discriminatedUnion('kind', [
+export const filesIpcResponseSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('progress'), call, progress: progressSchema }),
   z.strictObject({ kind: z.literal('result'), call, result: z.unknown() }),
   z.strictObject({
@@ -413,4 +416,4 @@ export const answerSchema = z.discriminatedUnion('kind', [
     error: z.strictObject({ code: z.string().refine(isErrorCode), message: z.string(), hint: z.string() }),
   }),
 ])
-export type Answer = z.infer<typeof answerSchema>
+export type FilesIpcResponse = z.infer<typeof filesIpcResponseSchema>

@@ -1,5 +1,5 @@
 /** Runs asynchronous work one piece at a time for each key, in the order of the calls. */
-export class Turns {
+export class KeyedSerialQueue {
   private readonly last = new Map<string, Promise<unknown>>()
 
   isBusy(key: string): boolean {

@@ -6,7 +6,7 @@ import { readError } from './disk.ts'
 
 const { S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IXUSR } = constants
 
-export type Omits = (path: string, inside?: readonly string[]) => boolean
+export type OmitPredicate = (path: string, inside?: readonly string[]) => boolean
 
 /**
  * Lists a folder recursively, except sockets, pipes and devices. Synchronous, because a promise per file would cost several times as
@@ -17,7 +17,7 @@ export type Omits = (path: string, inside?: readonly string[]) => boolean
  */
 export function walk(
   folder: string,
-  omits: Omits = () => false,
+  omits: OmitPredicate = () => false,
   skip?: (path: string) => void,
   only?: (folder: string) => string[] | undefined,
 ): Entry[] {

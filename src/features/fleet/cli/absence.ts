@@ -1,7 +1,11 @@
 import { type Command, Option } from 'commander'
 import { CodedError, type ErrorCode, LIMITS } from '../../../base/index.ts'
-import { durationText as duration, durationKind, momentText as moment } from '../../../base/values/index.ts'
-import { addCommand, type Cli, EXIT_FAILED, optionOf } from '../../../cli/index.ts'
+import {
+  formatDuration as duration,
+  durationKind,
+  formatLocalTime as moment,
+} from '../../../base/values/index.ts'
+import { addCommand, type Cli, createOptionParser, EXIT_FAILED } from '../../../cli/index.ts'
 import { type Paint, printable, renderFields } from '../../../cli/render/index.ts'
 import { type AbsenceView, FLEET_CALLS } from '../spec.ts'
 
@@ -37,7 +41,7 @@ export function addAbsence(cli: Cli, program: Command): void {
     .option(
       '--for <duration>',
       'begin an absence of this length, and wait for its verdict',
-      optionOf('--for', span),
+      createOptionParser('--for', span),
     )
     .option('--anyway', 'begin although `populi depends` lists something that needs the node')
     .option('--wait', 'wait for the verdict, also without --for')

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { addCommand, type Cli, EXIT_FAILED } from '../../../cli/index.ts'
-import { capital, listed, printable } from '../../../cli/render/index.ts'
+import { capitalizeFirst, joinWithAnd, printable } from '../../../cli/render/index.ts'
 import { type DependsView, FLEET_CALLS, type Need } from '../spec.ts'
 
 export function addDepends(cli: Cli, program: Command): void {
@@ -18,7 +18,7 @@ export function addDepends(cli: Cli, program: Command): void {
   }).argument('<node>', 'name of the node, from `populi nodes`')
 }
 
-export async function stopsWith(cli: Cli, node: string): Promise<readonly Need[]> {
+export async function listShutdownBlockers(cli: Cli, node: string): Promise<readonly Need[]> {
   const [{ needs }, nodes] = await Promise.all([
     cli.clientOf(FLEET_CALLS).depends({ node }),
     cli.client.nodes(),
@@ -31,7 +31,7 @@ function dependsText({ node, needs, more, unasked }: DependsView): string {
   const linesOf = (when: Need['when']): readonly string[] =>
     needs
       .filter((need) => need.when === when)
-      .flatMap(({ message, hint }) => [`  - ${capital(message)}.`, `    ${capital(hint)}.`])
+      .flatMap(({ message, hint }) => [`  - ${capitalizeFirst(message)}.`, `    ${capitalizeFirst(hint)}.`])
   const [off, removed] = [linesOf('off'), linesOf('removed')]
   const lines = [
     off.length > 0 ? `If ${node} is off:` : `Nothing needs ${node} to be on.`,
@@ -39,7 +39,7 @@ function dependsText({ node, needs, more, unasked }: DependsView): string {
     ...(removed.length > 0 ? [`If ${node} never comes back:`, ...removed] : []),
     ...(more > 0 ? [`The list leaves out ${more} more.`] : []),
     ...(unasked.length > 0
-      ? [`${listed(unasked)} could not be asked, so tasks and results may be missing here.`]
+      ? [`${joinWithAnd(unasked)} could not be asked, so tasks and results may be missing here.`]
       : []),
   ]
   return lines.map((line) => `${printable(line)}\n`).join('')

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander'
 import { CodedError, commandLine } from '../../../base/index.ts'
-import { absolutePath, addCommand, type Cli, isAgreed, stopNode } from '../../../cli/index.ts'
-import { listed, printable, sentencesOf } from '../../../cli/render/index.ts'
+import { absolutePath, addCommand, type Cli, confirmWithUser, stopNode } from '../../../cli/index.ts'
+import { formatErrorSentences, joinWithAnd, printable } from '../../../cli/render/index.ts'
 import type { ExpulsionView, StatusView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import { type DependsView, FLEET_CALLS, type Need } from '../spec.ts'
@@ -41,7 +41,7 @@ async function leave(cli: Cli, { yes, force, archive: folder }: LeaveOptions): P
   const warnings = await checkNeeds(cli, status, force)
   if (!cli.json) await cli.say(warnings)
   const text = `${nodeId} will leave its mesh, and its node will stop.\n`
-  if (!yes && !(await isAgreed(cli, text, `Take ${nodeId} out of the mesh for good?`, nodeId))) return
+  if (!yes && !(await confirmWithUser(cli, text, `Take ${nodeId} out of the mesh for good?`, nodeId))) return
   const archive =
     folder === undefined ? undefined : await writeArchive(cli, absolutePath(cli.io, folder), status)
   // Check again: work may have arrived during the confirmation prompt or the archiving.
@@ -60,15 +60,16 @@ async function checkNeeds(cli: Cli, status: StatusView, force = false): Promise<
   const found =
     role === 'admin' ? await cli.clientOf(FLEET_CALLS).depends({ node }) : await ownNeeds(cli, status)
   const needs = found.needs.filter(({ kind }) => kind !== 'vote')
-  const lines = needs.map(sentencesOf)
-  if (found.unasked.length > 0) lines.push(`${listed(found.unasked)} could not be asked what needs ${node}.`)
+  const lines = needs.map(formatErrorSentences)
+  if (found.unasked.length > 0)
+    lines.push(`${joinWithAnd(found.unasked)} could not be asked what needs ${node}.`)
   if (role !== 'admin')
     lines.push(`Only \`populi depends ${node}\` on an admin knows which schedules need ${node}.`)
   const text = lines.map((line) => `${printable(line)}\n`).join('')
   const blocking = needs.filter(({ kind }) => BLOCKING.has(kind)).map(({ kind, name }) => `${kind} ${name}`)
   if (force || blocking.length === 0) return text
   if (!cli.json) await cli.say(text)
-  throw new CodedError('leave.needed', { node, what: listed(blocking) })
+  throw new CodedError('leave.needed', { node, what: joinWithAnd(blocking) })
 }
 
 /** A node with the role worker or submitter may not query other nodes, so only its own tasks and stored results are checked. */
@@ -105,8 +106,8 @@ function leftText(
 ): string {
   const { confirmed, silent, orders } = left
   const others = [
-    ...(confirmed.length === 0 ? [] : [` ${listed(confirmed)} confirmed it.`]),
-    ...(silent.length === 0 ? [] : [` ${listed(silent)} did not answer.`]),
+    ...(confirmed.length === 0 ? [] : [` ${joinWithAnd(confirmed)} confirmed it.`]),
+    ...(silent.length === 0 ? [] : [` ${joinWithAnd(silent)} did not answer.`]),
   ].join('')
   const lines = [
     `${nodeId} has left the mesh, and its node has stopped.${others}`,
@@ -116,7 +117,7 @@ function leftText(
     confirmed.length > 0 &&
       `Its name is free. \`populi invite --like ${nodeId}\` on an admin invites a successor.`,
     orders.length > 0 &&
-      `Its orders do not count any more: ${listed(orders.map(({ node, field }) => `${field} of ${node}`))}.`,
+      `Its orders do not count any more: ${joinWithAnd(orders.map(({ node, field }) => `${field} of ${node}`))}.`,
     archive &&
       `The archive is in ${printable(archive.path)} (tasks: ${archive.tasks}, events: ${archive.events}).`,
     `Its keys, the output of its tasks, and the names and addresses of your other machines are still in ${dataDir}. To delete them, run \`${commandLine(['rm', '-r', dataDir])}\`.`,

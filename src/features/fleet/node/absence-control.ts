@@ -1,7 +1,7 @@
 /** Handles `populi absence` on the node where the command is run (ADR 0065): the absent machine, its observer, or any other. */
 
 import { CodedError } from '../../../base/index.ts'
-import type { Guard } from '../../../node/roles/index.ts'
+import type { RoleGuard } from '../../../node/roles/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 import type { AbsenceRequest, AbsenceView } from '../spec.ts'
 import { OBSERVE, VERDICT } from './absence-questions.ts'
@@ -9,14 +9,14 @@ import { Absentee, type AbsenteeInit } from './absentee.ts'
 import type { Dependents } from './dependents.ts'
 import { askAll, canAsk, type Machine, REQUEST_TIMEOUT_MS } from './fleet-context.ts'
 import { Observer, type ObserverInit } from './observer.ts'
-import type { Stay } from './own-absence.ts'
+import type { OwnAbsenceRecord } from './own-absence.ts'
 
 /** For this long after its return, a machine that cannot reach its observer is reported as `returning`. */
 const CONNECT_MS = 60_000
 
 interface AbsenceControlInit extends AbsenteeInit, ObserverInit {
   readonly dependents: Dependents
-  readonly rights: Guard
+  readonly rights: RoleGuard
   /** Closes or opens the ports and connections of this node. */
   readonly followCut: () => Promise<void>
 }
@@ -137,6 +137,9 @@ export class AbsenceControl {
   }
 }
 
-function viewOf({ node, observer, fromUnixMs, forMs }: Stay, state: AbsenceView['state']): AbsenceView {
+function viewOf(
+  { node, observer, fromUnixMs, forMs }: OwnAbsenceRecord,
+  state: AbsenceView['state'],
+): AbsenceView {
   return { node, observer, fromUnixMs, forMs, state, evidence: undefined, failures: [] }
 }

@@ -1,11 +1,11 @@
 /** The request handlers of the machine that disconnects during an absence test. */
 
 import { CodedError, present } from '../../../base/index.ts'
-import { durationText } from '../../../base/values/index.ts'
+import { formatDuration } from '../../../base/values/index.ts'
 import type { Audit } from '../../../node/index.ts'
-import { LEAVE, WHERE, type Whereabouts } from './absence-questions.ts'
-import { type FleetContext, orNothing } from './fleet-context.ts'
-import { keptWork } from './kept-work.ts'
+import { type AbsenteeState, GET_ABSENTEE_STATE, LEAVE } from './absence-questions.ts'
+import { type FleetContext, undefinedOnCodedError } from './fleet-context.ts'
+import { summarizeTasksAfterAbsence } from './kept-work.ts'
 import type { Observer } from './observer.ts'
 import type { OwnAbsence } from './own-absence.ts'
 
@@ -25,19 +25,19 @@ export class Absentee {
   constructor(init: AbsenteeInit, observer: Pick<Observer, 'watched'>) {
     const { self, registry, ownAbsence, audit } = init
     this.init = init
-    init.node.rpc.handle(WHERE, () => this.whereabouts())
+    init.node.rpc.handle(GET_ABSENTEE_STATE, () => this.whereabouts())
     init.node.rpc.handle(LEAVE, async ({ forMs }, from) => {
       if (observer.watched !== undefined)
         throw new CodedError('absence.under_way', { node: observer.watched })
       const by = present(registry.nodeIdOf(from), 'the name of an admin')
       await ownAbsence.begin({ node: self.nodeId, observer: by, forMs })
       this.arrival = undefined
-      audit.record({ who: `machine ${by}`, action: 'absence.leave', subject: durationText(forMs) })
+      audit.record({ who: `machine ${by}`, action: 'absence.leave', subject: formatDuration(forMs) })
       return {}
     })
   }
 
-  private async whereabouts(): Promise<Whereabouts> {
+  private async whereabouts(): Promise<AbsenteeState> {
     const { ownAbsence, clock, node } = this.init
     if (ownAbsence.present !== undefined) return { state: ownAbsence.isCut ? 'cut' : 'leaving' }
     const { fromUnixMs = clock.wall(), backUnixMs = clock.wall() } = ownAbsence.stay ?? {}
@@ -45,7 +45,11 @@ export class Absentee {
     const { arrival } = this
     if (arrival.tookMs === undefined && (await this.isUpToDate()))
       arrival.tookMs = Math.max(0, Math.round(clock.wall() - backUnixMs))
-    const { isSettled, ...work } = keptWork(node.submitter.records(), fromUnixMs, backUnixMs)
+    const { isSettled, ...work } = summarizeTasksAfterAbsence(
+      node.submitter.records(),
+      fromUnixMs,
+      backUnixMs,
+    )
     const isOver = (isSettled && arrival.tookMs !== undefined) || clock.now() - arrival.askedAt > SETTLE_MS
     return { state: 'back', report: isOver ? { ...work, tookMs: arrival.tookMs } : undefined }
   }
@@ -53,7 +57,8 @@ export class Absentee {
   /** Only admins have a Raft log to catch up on. Other nodes just have to reach the leader. */
   private async isUpToDate(): Promise<boolean> {
     const { node, registry, self } = this.init
-    if (registry.isAdmin(self.peer)) return (await orNothing(this.init.schedules().catchUp())) === true
-    return (await orNothing(node.client.view(LEADER_MS))) !== undefined
+    if (registry.isAdmin(self.peer))
+      return (await undefinedOnCodedError(this.init.schedules().catchUp())) === true
+    return (await undefinedOnCodedError(node.client.view(LEADER_MS))) !== undefined
   }
 }

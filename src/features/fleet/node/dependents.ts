@@ -3,32 +3,32 @@
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { count, nodeIdField, peerIdField } from '../../../node/control/index.ts'
-import { json, peerRequest } from '../../../node/peers/index.ts'
+import { jsonBodyCodec, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { type DependsRequest, type DependsView, type Need, needSchema } from '../spec.ts'
-import { askAll, type Machine, shortened } from './fleet-context.ts'
+import { askAll, type Machine, truncateFleetText } from './fleet-context.ts'
 import {
+  collectLocalNeeds,
+  type LocalNeedsContext,
   needsForInvites,
   needsForRules,
   needsForSchedule,
   needsForVote,
-  type OwnParts,
-  ownNeeds,
 } from './needs.ts'
 
 const NEEDS = peerRequest('fleet.needs', {
   roles: ADMIN,
-  input: json(z.object({ peer: peerIdField, nodeId: nodeIdField })),
-  output: json(z.object({ needs: z.array(needSchema).max(LIMITS.fleetNeedsMax), more: count })),
+  input: jsonBodyCodec(z.object({ peer: peerIdField, nodeId: nodeIdField })),
+  output: jsonBodyCodec(z.object({ needs: z.array(needSchema).max(LIMITS.fleetNeedsMax), more: count })),
 })
 
 export class Dependents {
-  private readonly init: OwnParts
+  private readonly init: LocalNeedsContext
 
-  constructor(init: OwnParts) {
+  constructor(init: LocalNeedsContext) {
     this.init = init
     init.node.rpc.handle(NEEDS, async (subject) => {
-      const all = presented(await ownNeeds(init, subject))
+      const all = presented(await collectLocalNeeds(init, subject))
       const needs = all.slice(0, LIMITS.fleetNeedsMax)
       return { needs, more: all.length - needs.length }
     })
@@ -86,7 +86,7 @@ const presented = (needs: readonly Need[]): readonly Need[] =>
     .toSorted((one, other) => Number(other.when === 'off') - Number(one.when === 'off'))
     .map((need) => ({
       ...need,
-      name: shortened(need.name),
-      message: shortened(need.message),
-      hint: shortened(need.hint),
+      name: truncateFleetText(need.name),
+      message: truncateFleetText(need.message),
+      hint: truncateFleetText(need.hint),
     }))

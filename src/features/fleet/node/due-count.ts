@@ -2,12 +2,12 @@
 
 import type { EndedRun, Schedule } from '../../../authority/index.ts'
 import { PUNCTUAL_MS, type ScheduleView } from '../../schedules/spec.ts'
-import { type Watch, withProblem } from './verdict.ts'
+import { type ObservedAbsence, withProblem } from './verdict.ts'
 
-export const newestRuns = (rows: readonly Schedule[]): Watch['counted'] =>
+export const newestRuns = (rows: readonly Schedule[]): ObservedAbsence['counted'] =>
   rows.map(({ name, ended: [newest] }) => ({ name, run: newest?.number ?? 0, times: newest?.times ?? 1 }))
 
-export function withEndedRuns(before: Watch, rows: readonly Schedule[]): Watch {
+export function withEndedRuns(before: ObservedAbsence, rows: readonly Schedule[]): ObservedAbsence {
   let watch = before
   for (const { name, ended, runs } of rows) {
     // A schedule that was removed and added again numbers its runs from the start.
@@ -23,7 +23,7 @@ export function withEndedRuns(before: Watch, rows: readonly Schedule[]): Watch {
   return { ...watch, counted: newestRuns(rows) }
 }
 
-function withRun(watch: Watch, name: string, run: EndedRun, times: number): Watch {
+function withRun(watch: ObservedAbsence, name: string, run: EndedRun, times: number): ObservedAbsence {
   const { number, dueUnixMs, beganUnixMs, place, result } = run
   if (dueUnixMs === undefined || result.state === 'cancelled') return watch
   if (result.state === 'missed') return withTimes(watch, name, times, `missed a due time (${result.why})`)
@@ -34,7 +34,11 @@ function withRun(watch: Watch, name: string, run: EndedRun, times: number): Watc
 }
 
 /** Adds the due times that have no result when the absence ends. A run that has only just become due does not count. */
-export function withOpenTimes(before: Watch, schedules: readonly ScheduleView[], nowUnixMs: number): Watch {
+export function withUnfinishedDueTimes(
+  before: ObservedAbsence,
+  schedules: readonly ScheduleView[],
+  nowUnixMs: number,
+): ObservedAbsence {
   let watch = before
   for (const { name, runs, dueSinceUnixMs, obstacle: blocker, machines } of schedules) {
     const [newest] = runs
@@ -52,7 +56,7 @@ export function withOpenTimes(before: Watch, schedules: readonly ScheduleView[],
   return watch
 }
 
-function withTimes(watch: Watch, name: string, times: number, problem?: string): Watch {
+function withTimes(watch: ObservedAbsence, name: string, times: number, problem?: string): ObservedAbsence {
   const { all, ran } = watch.dueTimes
   if (problem === undefined) return { ...watch, dueTimes: { all: all + times, ran: ran + times } }
   const schedule = `the schedule ${name}`

@@ -27,10 +27,11 @@ export const REQUEST_TIMEOUT_MS = 5000
 export const canAsk = ({ node, self }: FleetContext, peer: PeerId): boolean =>
   peer === self.peer || (node.canReach(peer) && !node.features.lacks(peer, 'fleet'))
 
-export const shortened = (text: string): string => text.slice(0, LIMITS.fleetTextCharsMax).toWellFormed()
+export const truncateFleetText = (text: string): string =>
+  text.slice(0, LIMITS.fleetTextCharsMax).toWellFormed()
 
 /** Resolves to `undefined` instead of an operating error. */
-export const orNothing = <Value>(work: Promise<Value>): Promise<Value | undefined> =>
+export const undefinedOnCodedError = <Value>(work: Promise<Value>): Promise<Value | undefined> =>
   work.catch((thrown: unknown) => {
     if (thrown instanceof CodedError) return undefined
     throw thrown
@@ -47,7 +48,9 @@ export async function askAll<Asked, Answer>(
   const waiting = machines.filter(({ peer }) => canAsk(context, peer)).values()
   const askInTurn = async (): Promise<void> => {
     for (const { peer } of waiting) {
-      const answer = await orNothing(context.node.rpc.request(peer, request, asked, REQUEST_TIMEOUT_MS))
+      const answer = await undefinedOnCodedError(
+        context.node.rpc.request(peer, request, asked, REQUEST_TIMEOUT_MS),
+      )
       if (answer !== undefined) answers.set(peer, answer)
     }
   }

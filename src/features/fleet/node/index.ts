@@ -1,7 +1,7 @@
 /** Connects `populi depends` and `populi absence` with the parts of a real node. */
 
 import { present } from '../../../base/index.ts'
-import { followMeshSwitch, type Host, type Parts } from '../../../node/index.ts'
+import { type FeatureParts, followMeshSwitch, type Host } from '../../../node/index.ts'
 import { legacyFeature } from '../../legacy/index.ts'
 import { modelsFeature } from '../../models/index.ts'
 import { schedulesFeature } from '../../schedules/index.ts'
@@ -10,7 +10,7 @@ import { AbsenceControl } from './absence-control.ts'
 import { Dependents } from './dependents.ts'
 import { OwnAbsence } from './own-absence.ts'
 
-export function create(host: Host): Parts<typeof FLEET_CALLS> {
+export function create(host: Host): FeatureParts<typeof FLEET_CALLS> {
   const { node, network, listening, identity, stores } = host
   const self = { peer: identity.peerId, nodeId: identity.nodeId }
   const context = {

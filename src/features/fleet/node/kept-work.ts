@@ -4,7 +4,7 @@ import { LIMITS, type Reason } from '../../../base/index.ts'
 import { stateText } from '../../../node/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
 import type { ReturnReport } from '../spec.ts'
-import { shortened } from './fleet-context.ts'
+import { truncateFleetText } from './fleet-context.ts'
 
 const OUT_OF_REACH: ReadonlySet<Reason | undefined> = new Set<Reason>([
   'worker_not_alive',
@@ -18,7 +18,11 @@ interface KeptWork extends Omit<ReturnReport, 'tookMs'> {
   readonly isSettled: boolean
 }
 
-export function keptWork(records: readonly TaskRecord[], fromUnixMs: number, backUnixMs: number): KeptWork {
+export function summarizeTasksAfterAbsence(
+  records: readonly TaskRecord[],
+  fromUnixMs: number,
+  backUnixMs: number,
+): KeptWork {
   // Skips schedule runs, which have moved on, and arrays and groups, whose members have their own records.
   const tasks = records.filter(
     ({ schedule, array, group, createdUnixMs }) =>
@@ -32,7 +36,7 @@ export function keptWork(records: readonly TaskRecord[], fromUnixMs: number, bac
     ranOffline: offline.length,
     kept: kept.length,
     startedOnce: kept.filter((task) => task.starts > 0 && !isRepeated(task)).length,
-    troubles: kept.flatMap(problemOf).slice(0, LIMITS.absenceProblemsMax).map(shortened),
+    troubles: kept.flatMap(problemOf).slice(0, LIMITS.absenceProblemsMax).map(truncateFleetText),
     isSettled: !kept.some(
       (task) => isOnItsWay(task) || (task.state === 'queued' && OUT_OF_REACH.has(task.reason)),
     ),

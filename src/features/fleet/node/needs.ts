@@ -3,24 +3,27 @@
  * results, models and HTTP clients are known only to the machine that has them.
  */
 
-import { isLoopback, momentText } from '../../../base/values/index.ts'
+import { formatLocalTime, isLoopback } from '../../../base/values/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import { nameOfWork } from '../../../node/index.ts'
-import { canPass } from '../../../placement/index.ts'
-import { hasPlace, isFinal, type TaskRecord } from '../../../task/index.ts'
+import { isTransientReason } from '../../../placement/index.ts'
+import { isFinal, isPastPlacement, type TaskRecord } from '../../../task/index.ts'
 import type { ModelView } from '../../models/spec.ts'
 import type { ScheduleView } from '../../schedules/spec.ts'
 import type { Need } from '../spec.ts'
 import type { FleetContext, Machine } from './fleet-context.ts'
 
-export interface OwnParts extends FleetContext {
+export interface LocalNeedsContext extends FleetContext {
   /** The addresses of the HTTP clients of this node. */
   readonly clients: () => readonly string[]
   /** The models of the mesh, if this node shares its own. */
   readonly models: () => Promise<readonly ModelView[]>
 }
 
-export async function ownNeeds(context: OwnParts, subject: Machine): Promise<readonly Need[]> {
+export async function collectLocalNeeds(
+  context: LocalNeedsContext,
+  subject: Machine,
+): Promise<readonly Need[]> {
   const taskNeeds = context.node.submitter
     .records()
     .flatMap(
@@ -55,7 +58,7 @@ function needForTask(
     message: `${titleOf(record)} ${does}`,
     hint: `wait for its end, or use \`populi cancel ${taskId}\` on ${self.nodeId}`,
   })
-  const place = hasPlace(record) ? attempt : undefined
+  const place = isPastPlacement(record) ? attempt : undefined
   if (place?.peer === peer)
     return need('off', `${record.state === 'running' ? 'runs on' : 'waits for'} ${nodeId}`)
   if (peer === self.peer) {
@@ -70,7 +73,7 @@ function needForTask(
   if (place !== undefined) return undefined
   const able = node.queue
     .planFor(record)
-    .verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(canPass))
+    .verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(isTransientReason))
   if (able.length > (group?.size ?? 1) || !able.some((one) => one.peer === peer)) return undefined
   return need(
     'off',
@@ -212,7 +215,7 @@ export const needsForInvites = ({ node }: FleetContext, { peer, nodeId }: Machin
       kind: 'invite',
       name: inviteId,
       when: 'off',
-      message: `only ${nodeId} can answer an invite that is open until ${momentText(expiresUnixMs)}`,
+      message: `only ${nodeId} can answer an invite that is open until ${formatLocalTime(expiresUnixMs)}`,
       hint: 'use the invite first, or let it expire',
     }))
 

@@ -1,13 +1,13 @@
 /** Collects the evidence about one absence by polling. */
 
 import { CodedError, type LeaseId, LIMITS, type ScopeKey } from '../../../base/index.ts'
-import { momentText } from '../../../base/values/index.ts'
-import { WHERE, type Whereabouts } from './absence-questions.ts'
+import { formatLocalTime } from '../../../base/values/index.ts'
+import { type AbsenteeState, GET_ABSENTEE_STATE } from './absence-questions.ts'
 import type { Dependents } from './dependents.ts'
-import { withEndedRuns, withOpenTimes } from './due-count.ts'
-import { type FleetContext, orNothing, REQUEST_TIMEOUT_MS } from './fleet-context.ts'
-import { LEAVE_MS } from './own-absence.ts'
-import { returnMsMax, type Watch, withProblem } from './verdict.ts'
+import { withEndedRuns, withUnfinishedDueTimes } from './due-count.ts'
+import { type FleetContext, REQUEST_TIMEOUT_MS, undefinedOnCodedError } from './fleet-context.ts'
+import { DISCONNECT_DELAY_MS } from './own-absence.ts'
+import { type ObservedAbsence, returnMsMax, withProblem } from './verdict.ts'
 
 /** The approximate number of trial leases in a short absence. A long absence has one per minute. */
 const TRIALS = 20
@@ -24,14 +24,14 @@ export interface ObservationInit extends FleetContext {
 }
 
 export class Observation {
-  watch: Watch
+  watch: ObservedAbsence
   private readonly init: ObservationInit
-  private nextTrialMs = 3 * LEAVE_MS
+  private nextTrialMs = 3 * DISCONNECT_DELAY_MS
   /** Zero after a restart, so that all the time between the saved evidence and the first poll counts as unwatched. */
   private gapMs: number
   private latePolls = 0
 
-  constructor(init: ObservationInit, watch: Watch, how: 'new' | 'saved') {
+  constructor(init: ObservationInit, watch: ObservedAbsence, how: 'new' | 'saved') {
     this.init = init
     this.watch = watch
     this.gapMs = how === 'new' ? GAP_MS : 0
@@ -70,7 +70,7 @@ export class Observation {
     const { node } = this.init
     const { schedules } = await this.init.schedules().ask({ does: 'list' })
     this.count()
-    this.watch = { ...withOpenTimes(this.watch, schedules, node.authorityNow), phase: 'returning' }
+    this.watch = { ...withUnfinishedDueTimes(this.watch, schedules, node.authorityNow), phase: 'returning' }
   }
 
   private async awaitReturn(): Promise<boolean> {
@@ -83,10 +83,12 @@ export class Observation {
     return true
   }
 
-  private async whereabouts(): Promise<Whereabouts | undefined> {
+  private async whereabouts(): Promise<AbsenteeState | undefined> {
     const { peer } = this.watch
     const { node } = this.init
-    return node.canReach(peer) ? orNothing(node.rpc.request(peer, WHERE, {}, REQUEST_TIMEOUT_MS)) : undefined
+    return node.canReach(peer)
+      ? undefinedOnCodedError(node.rpc.request(peer, GET_ABSENTEE_STATE, {}, REQUEST_TIMEOUT_MS))
+      : undefined
   }
 
   /** A trial lease times out before the absent machine returns, so that its vote cannot help. A trial cut short for that reason does not count. */
@@ -101,14 +103,14 @@ export class Observation {
         timeoutMs,
       )
       this.countLease(1)
-      await orNothing(
+      await undefinedOnCodedError(
         node.client.execute({ type: 'lease.release', leaseId: answer.id as LeaseId }, RELEASE_MS),
       )
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown
       if (timeoutMs < TRIAL_MS || thrown.code === 'node.stopping') return
       this.countLease(0)
-      this.reportProblem('leases', `a trial lease was refused at ${momentText(at)}: ${thrown.message}`)
+      this.reportProblem('leases', `a trial lease was refused at ${formatLocalTime(at)}: ${thrown.message}`)
     }
   }
 

@@ -10,13 +10,13 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
-import { type MetaStore, savedItems } from '../../../store/index.ts'
+import { loadSavedItems, type MetaStore } from '../../../store/index.ts'
 import type { AbsenceView } from '../spec.ts'
 import { LEAVE, OBSERVE, VERDICT } from './absence-questions.ts'
 import { newestRuns } from './due-count.ts'
 import { type Machine, REQUEST_TIMEOUT_MS } from './fleet-context.ts'
 import { Observation, type ObservationInit } from './observation.ts'
-import { verdictOf, watchSchema } from './verdict.ts'
+import { observedAbsenceSchema, verdictOf } from './verdict.ts'
 
 const KEY = 'observed-absences'
 const POLL_MS = 1000
@@ -36,7 +36,7 @@ export class Observer {
 
   constructor(init: ObserverInit) {
     this.init = init
-    for (const watch of savedItems(init.meta, KEY, watchSchema, 'absence', init.logger))
+    for (const watch of loadSavedItems(init.meta, KEY, observedAbsenceSchema, 'absence', init.logger))
       this.all.set(watch.peer, new Observation(init, watch, 'saved'))
     init.node.rpc.handle(OBSERVE, ({ forMs, ...machine }) => this.begin(machine, forMs))
     init.node.rpc.handle(VERDICT, ({ peer }) => {

@@ -5,24 +5,24 @@
 
 import type { z } from 'zod'
 import { type Clock, CodedError, encode, type Logger } from '../../../base/index.ts'
-import { momentText } from '../../../base/values/index.ts'
+import { formatLocalTime } from '../../../base/values/index.ts'
 import { optional, unixMsField } from '../../../node/control/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
-import { type MetaStore, savedItems } from '../../../store/index.ts'
+import { loadSavedItems, type MetaStore } from '../../../store/index.ts'
 import { absenceSchema } from '../spec.ts'
 
 const KEY = 'own-absence'
 /** Timers stop while a machine is suspended, so the clocks are polled. */
 const POLL_MS = 500
 /** The connections stay open for this long, so that the response to the request is still sent. */
-export const LEAVE_MS = 1000
+export const DISCONNECT_DELAY_MS = 1000
 /** A smaller backward jump of the wall clock counts as a correction, and does not end the absence. */
 const CORRECTION_MS = 60_000
 
 const staySchema = absenceSchema
   .pick({ node: true, observer: true, fromUnixMs: true, forMs: true })
   .extend({ backUnixMs: optional(unixMsField) })
-export type Stay = z.infer<typeof staySchema>
+export type OwnAbsenceRecord = z.infer<typeof staySchema>
 
 interface OwnAbsenceInit {
   readonly meta: MetaStore
@@ -33,7 +33,7 @@ interface OwnAbsenceInit {
 
 export class OwnAbsence {
   /** The current or the most recent absence. */
-  stay: Stay | undefined
+  stay: OwnAbsenceRecord | undefined
   /** While this is set, the node neither listens nor connects. */
   isCut: boolean
   private readonly init: OwnAbsenceInit
@@ -42,11 +42,11 @@ export class OwnAbsence {
 
   constructor(init: OwnAbsenceInit) {
     this.init = init
-    this.stay = savedItems(init.meta, KEY, staySchema, 'absence', init.logger)[0]
+    this.stay = loadSavedItems(init.meta, KEY, staySchema, 'absence', init.logger)[0]
     this.isCut = this.present !== undefined
   }
 
-  get present(): Stay | undefined {
+  get present(): OwnAbsenceRecord | undefined {
     return this.stay?.backUnixMs === undefined ? this.stay : undefined
   }
 
@@ -61,7 +61,7 @@ export class OwnAbsence {
   }
 
   /** @throws CodedError `absence.under_way` */
-  async begin(wish: Pick<Stay, 'node' | 'observer' | 'forMs'>): Promise<void> {
+  async begin(wish: Pick<OwnAbsenceRecord, 'node' | 'observer' | 'forMs'>): Promise<void> {
     if (this.present !== undefined) throw new CodedError('absence.under_way', { node: wish.node })
     this.stay = { ...wish, fromUnixMs: this.init.clock.wall() }
     this.keepTime(this.stay)
@@ -80,17 +80,17 @@ export class OwnAbsence {
   warnings(): readonly CodedError[] {
     if (this.present === undefined) return []
     const { node, fromUnixMs, forMs } = this.present
-    return [new CodedError('absence.away', { node, until: momentText(fromUnixMs + forMs) })]
+    return [new CodedError('absence.away', { node, until: formatLocalTime(fromUnixMs + forMs) })]
   }
 
-  private keepTime({ fromUnixMs, forMs }: Stay): void {
+  private keepTime({ fromUnixMs, forMs }: OwnAbsenceRecord): void {
     const { clock, scheduler, logger } = this.init
     const beganAt = clock.now() - Math.max(0, clock.wall() - fromUnixMs)
     const poll = async (): Promise<void> => {
       const byWallMs = clock.wall() - fromUnixMs
       const passedMs = Math.max(byWallMs, clock.now() - beganAt)
-      if (passedMs >= LEAVE_MS + forMs || byWallMs < -CORRECTION_MS) await this.end()
-      else if (passedMs >= LEAVE_MS && !this.isCut) await this.cut(true)
+      if (passedMs >= DISCONNECT_DELAY_MS + forMs || byWallMs < -CORRECTION_MS) await this.end()
+      else if (passedMs >= DISCONNECT_DELAY_MS && !this.isCut) await this.cut(true)
     }
     this.stopPolling = scheduler.every(POLL_MS, () => {
       poll().catch((err: unknown) => logger.error({ err }, 'a step of the absence failed'))

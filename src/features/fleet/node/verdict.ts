@@ -2,15 +2,15 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
-import { durationText } from '../../../base/values/index.ts'
+import { formatDuration } from '../../../base/values/index.ts'
 import { count, list, peerIdField, text } from '../../../node/control/index.ts'
 import { type AbsenceView, absenceSchema, evidenceSchema } from '../spec.ts'
-import { shortened } from './fleet-context.ts'
+import { truncateFleetText } from './fleet-context.ts'
 
 /** Long enough for a reboot. */
 const REBOOT_MS = 600_000
 
-export const watchSchema = absenceSchema
+export const observedAbsenceSchema = absenceSchema
   .pick({ node: true, observer: true, fromUnixMs: true, forMs: true })
   .extend({
     ...evidenceSchema.shape,
@@ -20,20 +20,20 @@ export const watchSchema = absenceSchema
     counted: list(z.object({ name: text, run: count, times: count })),
     troubles: list(z.object({ about: text, text })),
   })
-export type Watch = Readonly<z.infer<typeof watchSchema>>
+export type ObservedAbsence = Readonly<z.infer<typeof observedAbsenceSchema>>
 
 /** Only the first failure for each subject is kept. */
-export function withProblem(watch: Watch, about: string, sentence: string): Watch {
+export function withProblem(watch: ObservedAbsence, about: string, sentence: string): ObservedAbsence {
   const { troubles } = watch
   if (troubles.length >= LIMITS.absenceProblemsMax || troubles.some((one) => one.about === about))
     return watch
-  return { ...watch, troubles: [...troubles, { about, text: shortened(sentence) }] }
+  return { ...watch, troubles: [...troubles, { about, text: truncateFleetText(sentence) }] }
 }
 
 /** How long the machine may take to reconnect. A laptop may be asleep when its absence ends. */
-export const returnMsMax = ({ forMs }: Pick<Watch, 'forMs'>): number => Math.max(forMs, REBOOT_MS)
+export const returnMsMax = ({ forMs }: Pick<ObservedAbsence, 'forMs'>): number => Math.max(forMs, REBOOT_MS)
 
-export function verdictOf(watch: Watch): AbsenceView {
+export function verdictOf(watch: ObservedAbsence): AbsenceView {
   const { node, observer, fromUnixMs, forMs, phase, awayMs, unwatchedMs, dueTimes, leases, back } = watch
   const failures = [
     ...watch.troubles.map((one) => one.text),
@@ -52,18 +52,27 @@ export function verdictOf(watch: Watch): AbsenceView {
 }
 
 /** An absence that was cut short, or that no machine has watched, proves nothing. */
-function gapsOf({ node, observer, phase, forMs, awayMs, unwatchedMs, leases }: Watch): readonly string[] {
+function gapsOf({
+  node,
+  observer,
+  phase,
+  forMs,
+  awayMs,
+  unwatchedMs,
+  leases,
+}: ObservedAbsence): readonly string[] {
   if (unwatchedMs > Math.min(forMs / 2, LIMITS.absenceUnwatchedMsMax))
-    return [`the observer ${observer} was off for ${durationText(unwatchedMs)}`]
+    return [`the observer ${observer} was off for ${formatDuration(unwatchedMs)}`]
   if (phase === 'away') return []
   // Allows 1 % of tolerance, because the two machines measure the time with different clocks.
   if (awayMs < 0.99 * forMs)
-    return [`${node} came back after ${durationText(awayMs)} of ${durationText(forMs)}`]
+    return [`${node} came back after ${formatDuration(awayMs)} of ${formatDuration(forMs)}`]
   return leases.asked === 0 ? ['no trial lease was asked for'] : []
 }
 
-function againstReturn({ node, back, forMs }: Watch): readonly string[] {
-  if (back === undefined) return [`${node} has not come back within ${durationText(returnMsMax({ forMs }))}`]
+function againstReturn({ node, back, forMs }: ObservedAbsence): readonly string[] {
+  if (back === undefined)
+    return [`${node} has not come back within ${formatDuration(returnMsMax({ forMs }))}`]
   return back.tookMs === undefined
     ? [`${node} is back, but reaches no leader`, ...back.troubles]
     : back.troubles

@@ -1,6 +1,12 @@
 import type { Command } from 'commander'
 import { type NodeId, type TaskId, toCodedError, unreachable } from '../../../base/index.ts'
-import { Refused, type ValueKind, valueFrom, wholeKind, wordKind } from '../../../base/values/index.ts'
+import {
+  integerKind,
+  parseValueOrThrow,
+  Refused,
+  type ValueKind,
+  wordKind,
+} from '../../../base/values/index.ts'
 import { absolutePath, addCommand, type Cli } from '../../../cli/index.ts'
 import { type Colour, paintFor, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
@@ -18,7 +24,7 @@ interface Ports {
 }
 
 const portKind = (min: number): ValueKind<number> =>
-  wholeKind(min, PORT_MAX, `a port from ${min} to ${PORT_MAX}`)
+  integerKind(min, PORT_MAX, `a port from ${min} to ${PORT_MAX}`)
 
 /** `8888`, or `8080:8888` for a different local port. */
 const portsKind: ValueKind<Ports> = wordKind(
@@ -46,7 +52,7 @@ export function addForward(cli: Cli, program: Command): void {
       'populi forward attic 5432 --socket ./postgres.sock',
     ],
     run: async ({ socket }, [to = '', ports = '']) => {
-      const { port, localPort } = valueFrom(portsKind, 'port', ports)
+      const { port, localPort } = parseValueOrThrow(portsKind, 'port', ports)
       const path = socket === undefined ? undefined : absolutePath(cli.io, socket)
       await keepOpen(cli, { to, port, localPort, socket: path })
     },

@@ -6,7 +6,7 @@ import { isFinal, type TaskRecord } from '../../../task/index.ts'
 import type { ForwardNotice, ForwardRequest } from '../spec.ts'
 import { FORWARD_CLOSED } from './messages.ts'
 import { type ForwardTarget, OpenForward } from './open-forward.ts'
-import { ServedForwards, type ServedInit } from './served-forwards.ts'
+import { ServedForwards, type ServedForwardsInit } from './served-forwards.ts'
 
 export interface ForwardedTask {
   readonly task: {
@@ -14,7 +14,7 @@ export interface ForwardedTask {
   }
 }
 
-interface ForwardsInit extends PeerContext, Omit<ServedInit, 'ownPorts'> {
+interface ForwardsInit extends PeerContext, Omit<ServedForwardsInit, 'ownPorts'> {
   readonly peerOf: (node: string) => PeerId | undefined
   readonly noSuchNode: (node: string) => CodedError
   /** @throws CodedError `task.unknown` */

@@ -2,12 +2,12 @@
 
 import type { TaskId } from '../../../base/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
-import { type Host, noSuchNode, type Parts, peerContextOf } from '../../../node/index.ts'
-import { taskNamed } from '../../anywhere/spec.ts'
+import { type FeatureParts, type Host, noSuchNode, peerContextOf } from '../../../node/index.ts'
+import { findTaskIdByName } from '../../anywhere/spec.ts'
 import type { FORWARD_CALLS } from '../spec.ts'
 import { type ForwardedTask, Forwards } from './forwards.ts'
 
-export function create(host: Host): Parts<typeof FORWARD_CALLS> {
+export function create(host: Host): FeatureParts<typeof FORWARD_CALLS> {
   const { config, registry, node, network, hooks } = host
   const urls = (): readonly string[] => [
     ...network.addresses(),
@@ -28,7 +28,7 @@ export function create(host: Host): Parts<typeof FORWARD_CALLS> {
     handlers: {
       forward: async (request, ...reader) => {
         const to = host.core.existing(request.to)
-        const task = registry.peerOf(to) === undefined ? await taskNamed(host.control, to) : undefined
+        const task = registry.peerOf(to) === undefined ? await findTaskIdByName(host.control, to) : undefined
         return forwards.run({ ...request, to: task ?? to }, ...reader)
       },
     },

@@ -3,8 +3,8 @@
 import { lstat, rm } from 'node:fs/promises'
 import { createServer, type Server, type Socket } from 'node:net'
 import { CodedError } from '../../../base/index.ts'
-import { someoneListens, systemCode } from '../../../node/control/index.ts'
-import { holderOf, listeningPorts, refuseToShadow } from '../../../os/index.ts'
+import { isSocketListening, systemCode } from '../../../node/control/index.ts'
+import { describeSocketHolder, listeningPorts, refusePortShadowing } from '../../../os/index.ts'
 
 /** The mode of the socket is 0600. */
 const SOCKET_UMASK = 0o177
@@ -36,7 +36,7 @@ export async function listenOnPort(
       for (const server of servers) server.close()
     }
     try {
-      for (const host of ['127.0.0.1', '::1']) await refuseToShadow(host, port)
+      for (const host of ['127.0.0.1', '::1']) await refusePortShadowing(host, port)
       const first = await listening(onConnection, { host: '127.0.0.1', port })
       servers.push(first.server)
       const second = await listening(onConnection, { host: '::1', port: first.port }).catch(ignoreMissing)
@@ -54,7 +54,7 @@ export async function listenOnPort(
 export async function listenOnSocket(path: string, onConnection: OnConnection): Promise<LocalListener> {
   const found = await lstat(path).catch(() => undefined)
   if (found?.isSocket()) {
-    if (await someoneListens(path))
+    if (await isSocketListening(path))
       throw new CodedError('net.port_in_use', { address: path, flag: '--socket' })
     // A node that was killed leaves its sockets behind.
     await rm(path, { force: true })
@@ -101,7 +101,7 @@ async function taken(port: number, { to, remote }: { to: string; remote: number 
   while (ports?.has(other)) other += 1
   return new CodedError('forward.port_taken', {
     port,
-    holder: await holderOf(ports?.get(port)),
+    holder: await describeSocketHolder(ports?.get(port)),
     to,
     other,
     remote,

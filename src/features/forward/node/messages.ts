@@ -11,26 +11,26 @@ import {
   peerRequest,
   type StreamKind,
 } from '../../../node/peers/index.ts'
-import { GIVES, RUNS } from '../../../node/roles/index.ts'
+import { EXECUTING_ROLES, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 
 const id = z.string().length(HEADER_CHARS)
 
 export const OPEN_FORWARD = peerRequest('forward.open', {
-  roles: GIVES,
+  roles: SUBMITTING_ROLES,
   input: z.object({ id, port: z.number().int().min(1).max(65_535) }),
   // `listens` is absent if the operating system does not report its listening ports.
   output: z.object({ listens: z.boolean().optional() }),
 })
 export const CLOSE_FORWARD = peerRequest('forward.close', {
-  roles: GIVES,
+  roles: SUBMITTING_ROLES,
   input: z.object({ id }),
   output: NO_FIELDS,
 })
 /** Tells the node that opened the forward why it has ended. */
 export const FORWARD_CLOSED = peerRequest('forward.closed', {
-  roles: RUNS,
+  roles: EXECUTING_ROLES,
   input: z.object({ id, error: peerErrorSchema }),
   output: NO_FIELDS,
 })
 
-export const FORWARD_STREAM: StreamKind = { name: 'forward', roles: GIVES, header: undefined }
+export const FORWARD_STREAM: StreamKind = { name: 'forward', roles: SUBMITTING_ROLES, header: undefined }

@@ -11,8 +11,15 @@ import {
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
-import { CHECK_MS, type PeerContext, refusalToUse, WANTED_MS } from '../../../node/index.ts'
-import { ANSWERS, firstBytes, HEADER_CHARS, ignoreFailures, join, reset } from '../../../node/peers/index.ts'
+import { ACCESS_CHECK_MS, KEEP_CONNECTED_MS, type PeerContext, refusalToUse } from '../../../node/index.ts'
+import {
+  HEADER_CHARS,
+  ignoreStreamErrors,
+  readFirstBytes,
+  resetConnection,
+  STREAM_STATUS,
+  spliceConnections,
+} from '../../../node/peers/index.ts'
 import type { ForwardNotice, ForwardProblem, ForwardRequest } from '../spec.ts'
 import { type LocalListener, listenOnPort, listenOnSocket } from './local-listener.ts'
 import { CLOSE_FORWARD, OPEN_FORWARD } from './messages.ts'
@@ -59,7 +66,7 @@ export class OpenForward {
     const stop = (): void => this.end.resolve()
     signal.addEventListener('abort', stop, { once: true })
     if (signal.aborted) stop()
-    const stopChecks = scheduler.every(CHECK_MS, () => this.check())
+    const stopChecks = scheduler.every(ACCESS_CHECK_MS, () => this.check())
     this.record('link:forward_opened', peer)
     try {
       const { port, socket } = request
@@ -101,7 +108,7 @@ export class OpenForward {
   private close(listener: LocalListener): void {
     this.ending.abort()
     listener.close()
-    for (const socket of this.sockets) reset(socket)
+    for (const socket of this.sockets) resetConnection(socket)
     const { knownTo: peer, id } = this
     if (peer === undefined) return
     // If this request is lost, the peer drops the forward when the connection ends.
@@ -117,7 +124,7 @@ export class OpenForward {
     if (peer === undefined) return
     const refusal = this.refusal(peer, true)
     if (refusal !== undefined) this.fail(refusal)
-    else this.init.transport.want(peer, WANTED_MS)
+    else this.init.transport.want(peer, KEEP_CONNECTED_MS)
   }
 
   private refusal(peer: PeerId, isOpen: boolean): CodedError | undefined {
@@ -139,21 +146,21 @@ export class OpenForward {
   }
 
   private async connect(socket: Socket): Promise<void> {
-    ignoreFailures(socket)
+    ignoreStreamErrors(socket)
     const isFull = this.sockets.size >= LIMITS.forwardConnectionsMax
     this.sockets.add(socket)
     socket.once('close', () => this.sockets.delete(socket))
     // Only TCP ports need the guest check, because a guest cannot see this machine's unix sockets.
     if (!isFull && this.localPort !== undefined && (await this.init.mayBeGuest?.(socket)))
-      return reset(socket)
+      return resetConnection(socket)
     const stream = isFull ? 'too_many_connections' : await this.dial()
     if (typeof stream === 'string') {
-      reset(socket)
+      resetConnection(socket)
       this.tellProblem(stream)
       return
     }
     this.lastProblem = undefined
-    join(socket, stream)
+    spliceConnections(socket, stream)
   }
 
   private async dial(): Promise<Duplex | ForwardProblem> {
@@ -182,12 +189,12 @@ export class OpenForward {
         ? new CodedError(cause.code, { peer: this.init.nameOf(peer) })
         : cause
     })
-    ignoreFailures(stream).write(this.id)
-    const [answer] = (await firstBytes(stream, 1)) ?? []
-    if (answer === ANSWERS.connected) return stream
+    ignoreStreamErrors(stream).write(this.id)
+    const [answer] = (await readFirstBytes(stream, 1)) ?? []
+    if (answer === STREAM_STATUS.connected) return stream
     stream.destroy()
-    if (answer === ANSWERS.nothingListens) return 'nothing_listens'
-    if (answer === ANSWERS.tooMany) return 'too_many_connections'
+    if (answer === STREAM_STATUS.nothingListens) return 'nothing_listens'
+    if (answer === STREAM_STATUS.tooMany) return 'too_many_connections'
     this.disconnected(peer)
     return undefined
   }

@@ -2,14 +2,20 @@
 
 import type { Duplex } from 'node:stream'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
-import { CHECK_MS, type PeerContext, refusalToServe, type StopTimer, WANTED_MS } from '../../../node/index.ts'
-import { ANSWERS, connectStream, refuseStream, reset } from '../../../node/peers/index.ts'
+import {
+  ACCESS_CHECK_MS,
+  KEEP_CONNECTED_MS,
+  type PeerContext,
+  refusalToServe,
+  type StopTimer,
+} from '../../../node/index.ts'
+import { connectStream, refuseStream, resetConnection, STREAM_STATUS } from '../../../node/peers/index.ts'
 import { listeningPorts } from '../../../os/index.ts'
 import { CLOSE_FORWARD, FORWARD_CLOSED, FORWARD_STREAM, OPEN_FORWARD } from './messages.ts'
 
 const CLOSED_TIMEOUT_MS = 5000
 
-export interface ServedInit extends PeerContext {
+export interface ServedForwardsInit extends PeerContext {
   /** Ports on which this node itself listens. */
   readonly ownPorts: () => ReadonlySet<number>
 
@@ -27,10 +33,10 @@ interface Served {
 }
 
 export class ServedForwards {
-  private readonly init: ServedInit
+  private readonly init: ServedForwardsInit
   private readonly open = new Map<string, Served>()
 
-  constructor(init: ServedInit) {
+  constructor(init: ServedForwardsInit) {
     this.init = init
     const { rpc, streams, transport } = init
     rpc.handle(OPEN_FORWARD, ({ id, port }, from) => this.onOpen(from, id, port))
@@ -62,7 +68,7 @@ export class ServedForwards {
         max,
       })
     if (!this.open.has(key)) {
-      const stopChecks = this.init.scheduler.every(CHECK_MS, () => this.check(key))
+      const stopChecks = this.init.scheduler.every(ACCESS_CHECK_MS, () => this.check(key))
       this.open.set(key, { peer: from, id, port, connections: new Set(), stopChecks })
       this.record('link:forward_served', from, port)
     }
@@ -89,7 +95,7 @@ export class ServedForwards {
     const refusal = forward && this.refusalOf(forward.peer, true)
     if (forward === undefined) return
     // Keeps the peer connected, because a forwarded connection may be idle for days.
-    if (refusal === undefined) return void this.init.transport.want(forward.peer, WANTED_MS)
+    if (refusal === undefined) return void this.init.transport.want(forward.peer, KEEP_CONNECTED_MS)
     this.close(forward, refusal)
     const { code, message, hint } = refusal.toShape()
     const request = { id: forward.id, error: { code, message, hint } }
@@ -100,7 +106,7 @@ export class ServedForwards {
   private close(forward: Served, refusal?: CodedError): void {
     forward.stopChecks()
     this.open.delete(keyOf(forward.peer, forward.id))
-    for (const connection of forward.connections) reset(connection)
+    for (const connection of forward.connections) resetConnection(connection)
     this.record('link:forward_closed', forward.peer, forward.port, refusal?.code)
   }
 
@@ -108,9 +114,9 @@ export class ServedForwards {
     const forward = this.open.get(keyOf(from, id))
     // This node may have started using the port itself. The peer then reopens the forward, and gets that error.
     if (forward === undefined || this.refusalOfPort(forward.port) !== undefined)
-      return refuseStream(stream, ANSWERS.unknown)
+      return refuseStream(stream, STREAM_STATUS.unknown)
     const { connections, port } = forward
-    if (connections.size >= LIMITS.forwardConnectionsMax) return refuseStream(stream, ANSWERS.tooMany)
+    if (connections.size >= LIMITS.forwardConnectionsMax) return refuseStream(stream, STREAM_STATUS.tooMany)
     // Registers the stream before connecting to the program, so that a reset during the connect ends both.
     connections.add(stream)
     stream.once('close', () => connections.delete(stream))

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
-import { choiceKind, valueFrom } from '../../../base/values/index.ts'
+import { choiceKind, parseValueOrThrow } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
-import { capital, printable } from '../../../cli/render/index.ts'
+import { capitalizeFirst, printable } from '../../../cli/render/index.ts'
 import { refuseOnMacos } from '../../../os/index.ts'
 import { GUESTS_CALLS, type GuestsView } from '../spec.ts'
 
@@ -15,7 +15,7 @@ export function addGuests(cli: Cli, program: Command): void {
     examples: ['populi guests', 'populi guests trust ci', 'populi guests confine ci'],
     run: async (_, [word, node]) => {
       refuseOnMacos('guests')
-      const action = word && valueFrom(choiceKind(['trust', 'confine']), 'action', word)
+      const action = word && parseValueOrThrow(choiceKind(['trust', 'confine']), 'action', word)
       if (action && node === undefined)
         throw new CodedError('input.invalid', {
           field: 'node',
@@ -35,7 +35,7 @@ function textOf({ lends, obstacle: blocker, submitters }: GuestsView): string {
   const lines = [
     blocker === undefined
       ? 'The sandbox for guests works on this machine.'
-      : `This machine takes no guests, because ${printable(blocker.cause)}.\n${capital(blocker.hint)}.`,
+      : `This machine takes no guests, because ${printable(blocker.cause)}.\n${capitalizeFirst(blocker.hint)}.`,
     ...submitters.map(({ nodeId, isTrusted }) =>
       isTrusted
         ? `${nodeId} is trusted: its tasks can read the key of this node and act as this machine. \`populi guests confine ${nodeId}\` ends that.`

@@ -1,24 +1,24 @@
 /** Decides what is mounted in a sandbox. Its file system starts empty, so only the paths listed here are visible. */
 
-export interface Shown {
+export interface SandboxBindMount {
   /** The path in the sandbox. */
   readonly path: string
   /** The path on the host, with symbolic links resolved. */
   readonly real: string
 }
 
-export interface Hidden {
+export interface MaskedPath {
   /** The path on the host, with symbolic links resolved. */
   readonly real: string
   readonly isFolder: boolean
 }
 
-export interface View {
-  readonly readOnly: readonly Shown[]
+export interface SandboxMounts {
+  readonly readOnly: readonly SandboxBindMount[]
   /** Paths that are masked wherever a `readOnly` mount contains them. */
-  readonly hidden: readonly Hidden[]
+  readonly hidden: readonly MaskedPath[]
   /** A writable mount must not contain another mount, because the guest could replace that mount point with a link. */
-  readonly writable: readonly Shown[]
+  readonly writable: readonly SandboxBindMount[]
   readonly devices: readonly string[]
   /** The mount point of the sandbox's own procfs. */
   readonly procfs: string
@@ -28,7 +28,13 @@ export const isAtOrBelow = (path: string, folder: string): boolean =>
   path === folder || path.startsWith(folder === '/' ? '/' : `${folder}/`)
 
 /** The options of bubblewrap. A later mount covers an earlier one, so outer paths come first. */
-export function mountOptions({ readOnly, hidden, writable, devices, procfs }: View): readonly string[] {
+export function mountOptions({
+  readOnly,
+  hidden,
+  writable,
+  devices,
+  procfs,
+}: SandboxMounts): readonly string[] {
   const covers = readOnly.flatMap((shown) =>
     hidden
       .filter(({ real }) => isAtOrBelow(real, shown.real))
@@ -52,5 +58,5 @@ export function mountOptions({ readOnly, hidden, writable, devices, procfs }: Vi
   return [...inOrder.flatMap(({ options }) => options), '--remount-ro', '/']
 }
 
-const inSandbox = (real: string, shown: Shown): string =>
+const inSandbox = (real: string, shown: SandboxBindMount): string =>
   `${shown.path}/${real.slice(shown.real.length)}`.replace(/\/+/g, '/').replace(/(?<=.)\/$/, '')

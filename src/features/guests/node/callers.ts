@@ -5,12 +5,12 @@
 
 import type { Socket } from 'node:net'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
-import { isHeldInOwnNamespace, otherEndOf } from '../../../os/index.ts'
+import { findClientSocket, isHeldInOwnNamespace } from '../../../os/index.ts'
 
 /** Namespace checks continue at least this long after the last guest task, whose processes may still be running. */
 const AFTER_MS = 10_000
 
-export class Callers {
+export class GuestCallerDetector {
   private readonly scheduler: Scheduler
   private readonly isGuestRunning: () => boolean
   private stopWatching: StopTimer | undefined
@@ -50,7 +50,7 @@ export class Callers {
     if (!this.hasGuestRun) return false
     const isWatching = this.stopWatching !== undefined
     // Reads twice, because the kernel's socket table can skip a row while other sockets open and close.
-    const client = (await otherEndOf(socket)) ?? (await otherEndOf(socket))
+    const client = (await findClientSocket(socket)) ?? (await findClientSocket(socket))
     // A missing client may be a guest that has exited: the kernel still delivers the data that it wrote.
     if (client === undefined) return true
     return isWatching && client.uid === process.geteuid?.() && !(await isHeldInOwnNamespace(client.inode))

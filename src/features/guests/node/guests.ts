@@ -11,11 +11,11 @@ import {
   type Reason,
 } from '../../../base/index.ts'
 import type { ExecutionSpec } from '../../../exec/index.ts'
-import { amongOwnDevices, executionIdOf, type Host, saveTrusted } from '../../../node/index.ts'
+import { executionIdOf, type Host, renumberRocmDevices, saveTrustedSubmitters } from '../../../node/index.ts'
 import { desktopSocket } from '../../../os/index.ts'
 import { commandOf, type OfferRecord } from '../../../task/index.ts'
-import { Callers } from './callers.ts'
-import { exposingPath } from './machine-view.ts'
+import { GuestCallerDetector } from './callers.ts'
+import { findPathWithSecrets } from './machine-view.ts'
 import { type Blocker, Sandbox } from './sandbox.ts'
 
 interface Submitter {
@@ -24,10 +24,10 @@ interface Submitter {
   readonly isTrusted: boolean
 }
 
-export const homesIn = (dataDir: string): string => join(dataDir, 'guests')
+export const guestHomesPath = (dataDir: string): string => join(dataDir, 'guests')
 
 export class Guests {
-  readonly callers: Callers
+  readonly callers: GuestCallerDetector
   /** The result of the last sandbox test. Before the first test, commands are attempted anyway: none can start without its sandbox. */
   blocker: Blocker | undefined
   private readonly host: Host
@@ -41,7 +41,7 @@ export class Guests {
     this.trusted = trusted
     this.sandbox = new Sandbox(host.dataDir, process.env['PATH'] ?? '/usr/bin', process.geteuid?.() === 0)
     this.blocker = this.sandbox.plainBlocker()
-    this.callers = new Callers(host.scheduler, () => this.isGuestRunning())
+    this.callers = new GuestCallerDetector(host.scheduler, () => this.isGuestRunning())
   }
 
   submitters(): readonly Submitter[] {
@@ -60,7 +60,7 @@ export class Guests {
     if (role !== 'submitter') throw new CodedError('guest.not_submitter', { node: nodeId, role })
     const saved = this.saving.then(async () => {
       const trusted = [...this.trusted.filter((other) => other !== peer), ...(isTrusted ? [peer] : [])]
-      await saveTrusted(stores.meta, trusted)
+      await saveTrustedSubmitters(stores.meta, trusted)
       this.trusted = trusted
     })
     this.saving = saved.catch(() => undefined)
@@ -106,11 +106,11 @@ export class Guests {
   }
 
   private inSandbox(guest: PeerId, task: OfferRecord, spec: ExecutionSpec): ExecutionSpec {
-    const home = join(homesIn(this.host.dataDir), guest)
+    const home = join(guestHomesPath(this.host.dataDir), guest)
     mkdirSync(home, { recursive: true, mode: 0o700 })
     const execution = executionIdOf(task)
     const files = this.host.gpus.deviceFilesOf(execution).map(({ path }) => path)
-    const command = files.length === 0 ? spec : { ...spec, env: amongOwnDevices(spec.env) }
+    const command = files.length === 0 ? spec : { ...spec, env: renumberRocmDevices(spec.env) }
     return { ...spec, ...this.sandbox.around(command, home, this.gpusOf(execution), files) }
   }
 
@@ -156,7 +156,7 @@ function inConfinedContainer(
   const socket = desktopSocket()
   if (socket !== undefined) throw new CodedError('guest.desktop_exposed', { socket })
   const named = (spec.folders ?? []).flatMap(({ path, isNamedPath }) => (isNamedPath ? path : []))
-  const path = exposingPath(dataDir, named)
+  const path = findPathWithSecrets(dataDir, named)
   if (path !== undefined) throw new CodedError('guest.path_exposed', { path })
   return { ...spec, container: { ...container, isConfined: true } }
 }

@@ -6,9 +6,15 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { PeerId } from '../../../base/index.ts'
 import { knowsFeature, type NodeRecord } from '../../../membership/index.ts'
-import { type Host, loadTrusted, type Parts, saveTrusted, shortPeer } from '../../../node/index.ts'
+import {
+  type FeatureParts,
+  type Host,
+  loadTrustedSubmitters,
+  saveTrustedSubmitters,
+  shortPeer,
+} from '../../../node/index.ts'
 import type { GUESTS_CALLS } from '../spec.ts'
-import { Guests, homesIn } from './guests.ts'
+import { Guests, guestHomesPath } from './guests.ts'
 
 /** The interval between sandbox tests, and so the longest delay before guests are accepted once bubblewrap is installed. */
 const TRIAL_EVERY_MS = 30_000
@@ -16,7 +22,7 @@ const TRIAL_EVERY_MS = 30_000
 const runsTasksOfOthers = ({ remote, runsNoCommands }: Host['config']): boolean =>
   remote.lends && !runsNoCommands
 
-export async function create(host: Host): Promise<Parts<typeof GUESTS_CALLS>> {
+export async function create(host: Host): Promise<FeatureParts<typeof GUESTS_CALLS>> {
   const guests = new Guests(host, await trustedAtStart(host))
   return {
     handlers: {
@@ -42,10 +48,10 @@ export async function create(host: Host): Promise<Parts<typeof GUESTS_CALLS>> {
 
 /** When a data directory of an older version is upgraded, its existing submitters stay trusted. */
 async function trustedAtStart({ stores, registry, logger }: Host): Promise<readonly PeerId[]> {
-  const saved = loadTrusted(stores.meta, logger)
+  const saved = loadTrustedSubmitters(stores.meta, logger)
   if (saved !== undefined) return saved
   const known = registry.list().flatMap(({ peer }) => (registry.roleOf(peer) === 'submitter' ? peer : []))
-  await saveTrusted(stores.meta, known)
+  await saveTrustedSubmitters(stores.meta, known)
   return known
 }
 
@@ -73,9 +79,9 @@ function start(host: Host, guests: Guests): void {
 
 /** Runs at startup, when no task uses the home folders. Tasks can leave read-only folders, which `rm` alone cannot empty. */
 async function deleteFormerHomes({ dataDir, registry, logger }: Host): Promise<void> {
-  for (const name of await readdir(homesIn(dataDir)).catch(() => [])) {
+  for (const name of await readdir(guestHomesPath(dataDir)).catch(() => [])) {
     if (registry.isAdmitted(name as PeerId)) continue
-    const path = join(homesIn(dataDir), name)
+    const path = join(guestHomesPath(dataDir), name)
     await promisify(execFile)('/bin/sh', ['-c', 'chmod -R u+rwx -- "$0"; rm -rf -- "$0"', path]).catch(
       (err: unknown) => logger.warn({ err }, 'the home folder of a former guest cannot be deleted'),
     )

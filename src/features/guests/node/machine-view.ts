@@ -5,7 +5,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { controlSocketPath } from '../../../node/control/index.ts'
 import { KERNEL_FOLDERS } from '../../../os/index.ts'
-import { type Hidden, isAtOrBelow, type Shown, type View } from '../core/mounts.ts'
+import { isAtOrBelow, type MaskedPath, type SandboxBindMount, type SandboxMounts } from '../core/mounts.ts'
 
 /** Programs, libraries and their settings. */
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/opt', '/etc', KERNEL_FOLDERS.sysfs]
@@ -15,26 +15,33 @@ const RESOLVER = '/etc/resolv.conf'
 const FIRST_USER_ID = 1000
 
 /** @param named the owner's `[paths]` that the task has asked for. */
-export function machineView(dataDir: string, named: readonly string[]): Omit<View, 'writable' | 'devices'> {
-  const resolver = shown([RESOLVER]).filter(({ real }) => !real.startsWith('/etc/'))
-  const secrets = [dataDir, controlSocketPath(dataDir), ...homes(), ...privateIn('/etc')]
+export function buildHostMounts(
+  dataDir: string,
+  named: readonly string[],
+): Omit<SandboxMounts, 'writable' | 'devices'> {
+  const resolver = resolveBindMounts([RESOLVER]).filter(({ real }) => !real.startsWith('/etc/'))
+  const secrets = [dataDir, controlSocketPath(dataDir), ...homes(), ...findPrivatePaths('/etc')]
   return {
     procfs: KERNEL_FOLDERS.procfs,
-    readOnly: [...shown([...SYSTEM, ...named]), ...resolver.map(({ real }) => ({ real, path: real }))],
-    hidden: shown([...new Set(secrets)]).flatMap(({ real }): Hidden[] =>
+    readOnly: [
+      ...resolveBindMounts([...SYSTEM, ...named]),
+      ...resolver.map(({ real }) => ({ real, path: real })),
+    ],
+    hidden: resolveBindMounts([...new Set(secrets)]).flatMap(({ real }): MaskedPath[] =>
       real === '/' || SYSTEM.includes(real) ? [] : [{ real, isFolder: statSync(real).isDirectory() }],
     ),
   }
 }
 
 /** The first of the named paths that contains something hidden. */
-export function exposingPath(dataDir: string, named: readonly string[]): string | undefined {
-  const { hidden } = machineView(dataDir, named)
-  return shown(named).find((folder) => hidden.some(({ real }) => isAtOrBelow(real, folder.real)))?.path
+export function findPathWithSecrets(dataDir: string, named: readonly string[]): string | undefined {
+  const { hidden } = buildHostMounts(dataDir, named)
+  return resolveBindMounts(named).find((folder) => hidden.some(({ real }) => isAtOrBelow(real, folder.real)))
+    ?.path
 }
 
 /** Resolves symbolic links, and omits paths that do not exist or that this account cannot access. */
-export const shown = (paths: readonly string[]): readonly Shown[] =>
+export const resolveBindMounts = (paths: readonly string[]): readonly SandboxBindMount[] =>
   paths.flatMap((path) => orNothing(() => [{ path, real: realpathSync(path) }]))
 
 function homes(): readonly string[] {
@@ -46,12 +53,13 @@ function homes(): readonly string[] {
 }
 
 /** The paths that this account can read but others cannot, such as a file with the node's tokens. */
-export function privateIn(folder: string): readonly string[] {
+export function findPrivatePaths(folder: string): readonly string[] {
   return orNothing(() => readdirSync(folder, { withFileTypes: true })).flatMap((entry) =>
     orNothing(() => {
       if (entry.isSymbolicLink()) return []
       const path = join(folder, entry.name)
-      if ((lstatSync(path).mode & constants.S_IROTH) !== 0) return entry.isDirectory() ? privateIn(path) : []
+      if ((lstatSync(path).mode & constants.S_IROTH) !== 0)
+        return entry.isDirectory() ? findPrivatePaths(path) : []
       accessSync(path, entry.isDirectory() ? constants.X_OK : constants.R_OK)
       return [path]
     }),

@@ -6,10 +6,10 @@ import { delimiter, isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { CodedError, LIMITS, type Reason } from '../../../base/index.ts'
 import type { ExecutionSpec } from '../../../exec/index.ts'
-import { nvidiaNodes } from '../../../os/index.ts'
-import { isAtOrBelow, mountOptions, type Shown } from '../core/mounts.ts'
+import { findNvidiaDeviceNodes } from '../../../os/index.ts'
+import { isAtOrBelow, mountOptions, type SandboxBindMount } from '../core/mounts.ts'
 import { GUEST_DEFAULTS, GUEST_HOME, renumberGpus, wrapVariables } from '../core/variables.ts'
-import { machineView, shown } from './machine-view.ts'
+import { buildHostMounts, resolveBindMounts } from './machine-view.ts'
 
 /** `.ts` in the repository, `.js` in the package. */
 const PROGRAM = fileURLToPath(new URL(`./sandbox-main${import.meta.url.slice(-3)}`, import.meta.url))
@@ -90,11 +90,11 @@ export class Sandbox {
     if (bwrap === undefined) throw new CodedError('guest.no_sandbox', { reason: MISSING.cause })
     const pathsOf = (isNamed: boolean): readonly string[] =>
       (command.folders ?? []).flatMap(({ path, isNamedPath }) => (isNamedPath === isNamed ? path : []))
-    const nodes = nvidiaNodes(gpus)
-    const homes: readonly Shown[] = home === undefined ? [] : [{ real: home, path: GUEST_HOME }]
+    const nodes = findNvidiaDeviceNodes(gpus)
+    const homes: readonly SandboxBindMount[] = home === undefined ? [] : [{ real: home, path: GUEST_HOME }]
     const view = {
-      ...machineView(this.dataDir, pathsOf(true)),
-      writable: [...homes, ...shown(pathsOf(false))],
+      ...buildHostMounts(this.dataDir, pathsOf(true)),
+      writable: [...homes, ...resolveBindMounts(pathsOf(false))],
       devices: [...nodes.paths, ...deviceFiles],
     }
     const cwd = resolve(GUEST_HOME, command.cwd ?? '.')

@@ -13,11 +13,11 @@ export interface Machine {
 }
 
 /** Whether the machine is expected to sleep. An admin declares this by opting out of voting. */
-export const sleeps = (record: NodeRecord | undefined): boolean =>
+export const isExpectedToSleep = (record: NodeRecord | undefined): boolean =>
   record?.laptop === true || record?.fleet_role === 'workstation' || record?.voter_policy === 'never'
 
 /** Why a machine cannot be a keeper, even when `--keeper` names it. */
-export function blockerToKeeping(
+export function findKeeperBlocker(
   { isAdmin, isThere, record, adminState }: Machine,
   needs: readonly string[] = [],
 ): string | undefined {
@@ -43,7 +43,7 @@ interface Wishes {
 /** Why the machine is not chosen as keeper unless `--keeper` names it. */
 function blockerToChoosing(machine: Machine, { on, needs = [] }: Wishes): string | undefined {
   const { record, name, adminState } = machine
-  const blocker = blockerToKeeping(machine, needs)
+  const blocker = findKeeperBlocker(machine, needs)
   if (blocker !== undefined) return blocker
   if (record?.laptop === true) return 'it has a battery'
   // The task needs the named machine anyway.
@@ -51,7 +51,7 @@ function blockerToChoosing(machine: Machine, { on, needs = [] }: Wishes): string
   if (needs.includes('secrets') && typeof record?.provider === 'string')
     return 'it is rented, and the task has secrets'
   if (isFrozen(adminState, record?.fleet_role ?? undefined)) return 'it is frozen'
-  return sleeps(record) ? 'it is a machine that sleeps' : undefined
+  return isExpectedToSleep(record) ? 'it is a machine that sleeps' : undefined
 }
 
 /** @returns the keeper, or why there is none. */

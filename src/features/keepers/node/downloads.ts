@@ -7,8 +7,8 @@ import { type Clock, LIMITS, type PeerId, type TaskId, toCodedError } from '../.
 import type { Scheduler } from '../../../node/index.ts'
 import { sleep } from '../../../node/index.ts'
 import type { KeeperFiles } from '../../files/index.ts'
-import { Turns } from '../../files/process/index.ts'
-import { type HandOverRecord, hasNewResults, isUnanswered, resultsMark } from './hand-over-record.ts'
+import { KeyedSerialQueue } from '../../files/process/index.ts'
+import { type HandOverRecord, hasNewResults, isUnanswered, resultsFingerprint } from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
 
 const RETRY_MS = 30_000
@@ -23,7 +23,7 @@ interface DownloadsInit {
 export class Downloads {
   private readonly init: DownloadsInit
   /** Serializes the work on each folder. */
-  private readonly turns = new Turns()
+  private readonly turns = new KeyedSerialQueue()
   private readonly failedAt = new Map<string, number>()
 
   constructor(init: DownloadsInit) {
@@ -99,7 +99,7 @@ export class Downloads {
             LIMITS.namedPathsMax,
           )
           await change(entry.taskId, {
-            downloaded: resultsMark(entry.task),
+            downloaded: resultsFingerprint(entry.task),
             home: {
               ...home,
               beside,

@@ -46,7 +46,7 @@ export const handOverSchema = z.object({
       path: text,
       /** The keeper has a snapshot, and not a copy of the folder as in version 0.3. */
       isSnapshot: optional(z.boolean()),
-      /** `resultsMark` of the view that the last download began with, and the outcome of the downloads. */
+      /** `resultsFingerprint` of the view that the last download began with, and the outcome of the downloads. */
       downloaded: optional(text),
       home: homeSchema,
     }),
@@ -60,20 +60,20 @@ export const isUnanswered = ({ state }: HandOverRecord): boolean =>
 export const isGivenUp = (entry: HandOverRecord): boolean => entry.isGivenUp === true
 
 /** Changes whenever results of the task reach the keeper. */
-export const resultsMark = ({ folder }: TaskView): string =>
+export const resultsFingerprint = ({ folder }: TaskView): string =>
   JSON.stringify(
     [folder?.home, folder?.checkpoint?.home].map((home) =>
       home?.state === 'home' ? [home.atUnixMs, home.files, home.bytes] : 0,
     ),
   )
 
-const NO_RESULTS = resultsMark({} as TaskView)
+const NO_RESULTS = resultsFingerprint({} as TaskView)
 
 export const hasNewResults = ({ folder, task }: HandOverRecord): boolean =>
-  folder !== undefined && resultsMark(task) !== (folder.downloaded ?? NO_RESULTS)
+  folder !== undefined && resultsFingerprint(task) !== (folder.downloaded ?? NO_RESULTS)
 
 /** Adapts the keeper's view of a task for this machine: the folder is the local one, and results count only once downloaded. */
-export function seenHere<View extends TaskView>(entry: HandOverRecord, reported: View): View {
+export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, reported: View): View {
   const { folder, keeper, request } = entry
   // A retry reads the sources of secrets on this machine, so the keeper must not choose them.
   const view = request?.secrets || reported.secrets ? { ...reported, secrets: request?.secrets } : reported
@@ -81,7 +81,7 @@ export function seenHere<View extends TaskView>(entry: HandOverRecord, reported:
   if (folder === undefined || view.folder === undefined) return { ...view, submitter }
   const there = view.folder.home
   const isHere =
-    view.taskId === entry.taskId ? resultsMark(view) === folder.downloaded : !hasNewResults(entry)
+    view.taskId === entry.taskId ? resultsFingerprint(view) === folder.downloaded : !hasNewResults(entry)
   const { refused, error } = folder.home ?? {}
   // One download holds the results of several tasks. A task lists all its result files in `names`, unless there are too many.
   const isOwn = ({ path }: { path: string }): boolean =>
@@ -112,7 +112,7 @@ export function seenHere<View extends TaskView>(entry: HandOverRecord, reported:
 }
 
 /** Marks a task as ended locally, without a report from its keeper. */
-export const endedHere = (
+export const markEndedLocally = (
   entry: HandOverRecord,
   state: 'failed' | 'cancelled',
   error: string,

@@ -12,7 +12,7 @@ import {
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
-import type { FilesMoved, RunRequest, TaskView } from '../../../node/control/index.ts'
+import type { FileTransferProgress, RunRequest, TaskView } from '../../../node/control/index.ts'
 import type { TaskSecrets } from '../../../node/index.ts'
 import {
   type Rpc,
@@ -23,18 +23,25 @@ import {
   workspaceIdOf,
 } from '../../../node/index.ts'
 import type { ListedMetaStore } from '../../../store/index.ts'
-import { namesOnly } from '../../../task/index.ts'
+import { redactSecretSources } from '../../../task/index.ts'
 import {
-  endedHere,
   type HandOverRecord,
   handOverSchema,
   hasNewResults,
   isGivenUp,
   isUnanswered,
-  seenHere,
+  markEndedLocally,
+  toLocalTaskView,
 } from './hand-over-record.ts'
-import { type Answer, type Offer, REPORT, TAKE, type TaskReport, WITHDRAW } from './messages.ts'
-import { Saved } from './saved.ts'
+import {
+  type HandOverOffer,
+  KEEPER_REPORT,
+  KEEPER_TAKE,
+  KEEPER_WITHDRAW,
+  type KeeperAnswer,
+  type TaskReport,
+} from './messages.ts'
+import { PerTaskStore } from './saved.ts'
 
 const POLL_MS = 2000
 /** A keeper without unfinished tasks is polled only to discover retries that were requested on other machines. */
@@ -74,20 +81,20 @@ interface HandOversInit {
 
 export class HandOvers {
   private readonly init: HandOversInit
-  private readonly entries: Saved<HandOverRecord>
+  private readonly entries: PerTaskStore<HandOverRecord>
   /** For each keeper, at most one sync round runs and at most one is queued. */
   private readonly rounds = new Map<PeerId, { last: Promise<void>; isWaiting: boolean; atMs: number }>()
   private lastChange: Promise<unknown> = Promise.resolve()
   /** Up to this time, each keeper has listed all tasks that it has from this machine. */
   private readonly listedUntil = new Map<PeerId, number>()
   /** The progress of transfers. */
-  readonly moved = new Map<TaskId, FilesMoved>()
+  readonly moved = new Map<TaskId, FileTransferProgress>()
   private stopPoll: StopTimer | undefined
   private isRunning = false
 
   constructor(init: HandOversInit) {
     this.init = init
-    this.entries = new Saved(init.meta, 'hand-over/', handOverSchema, init.logger)
+    this.entries = new PerTaskStore(init.meta, 'hand-over/', handOverSchema, init.logger)
   }
 
   /** Call this after the journal has been loaded. */
@@ -113,7 +120,7 @@ export class HandOvers {
 
   viewOf(entry: HandOverRecord): TaskView {
     const { name, peer } = entry.keeper
-    const view = seenHere(entry, { ...entry.task, source: 'note' })
+    const view = toLocalTaskView(entry, { ...entry.task, source: 'note' })
     const away = this.init.isThere(peer) ? '' : ', which is out of reach'
     const moved = this.moved.get(entry.taskId)
     return {
@@ -205,7 +212,7 @@ export class HandOvers {
     if (!isThere(keeper))
       return entries().some(({ state }) => state !== 'over') ? this.init.onMissed?.(keeper) : undefined
     for (const { taskId } of entries().filter((entry) => isGivenUp(entry) || entry.isCancelPending)) {
-      const { verdict } = await this.init.rpc.request(keeper, WITHDRAW, { taskId }, TIMEOUT_MS)
+      const { verdict } = await this.init.rpc.request(keeper, KEEPER_WITHDRAW, { taskId }, TIMEOUT_MS)
       const state = verdict === 'taken' ? 'kept' : 'over'
       if (verdict !== 'pending')
         await this.change(taskId, (now) => ({
@@ -259,8 +266,8 @@ export class HandOvers {
     const { peer } = entry.keeper
     const answer =
       entry.state === 'withdrawn'
-        ? await rpc.request(peer, WITHDRAW, { taskId }, TIMEOUT_MS)
-        : await rpc.request(peer, TAKE, this.withSecrets(entry.offer), TIMEOUT_MS)
+        ? await rpc.request(peer, KEEPER_WITHDRAW, { taskId }, TIMEOUT_MS)
+        : await rpc.request(peer, KEEPER_TAKE, this.withSecrets(entry.offer), TIMEOUT_MS)
     if (answer.verdict === 'pending') {
       if (answer.moved) this.moved.set(taskId, { way: 'out', ...answer.moved })
       return false
@@ -273,19 +280,25 @@ export class HandOvers {
   }
 
   /** If the values are lost, the keeper refuses the task and names the secret. */
-  private withSecrets(offer: Offer): Offer {
+  private withSecrets(offer: HandOverOffer): HandOverOffer {
     const { taskId, request } = offer
     if (request.secrets === undefined) return offer
     try {
       const secretValues = this.init.secrets?.valuesOf({ taskId, secrets: request.secrets })
-      return { ...offer, request: { ...request, secrets: namesOnly(request.secrets), secretValues } }
+      return {
+        ...offer,
+        request: { ...request, secrets: redactSecretSources(request.secrets), secretValues },
+      }
     } catch (thrown) {
       if (thrown instanceof CodedError) return offer
       throw thrown
     }
   }
 
-  private async taken(entry: HandOverRecord, { task }: Extract<Answer, { verdict: 'taken' }>): Promise<void> {
+  private async taken(
+    entry: HandOverRecord,
+    { task }: Extract<KeeperAnswer, { verdict: 'taken' }>,
+  ): Promise<void> {
     // A cancel that came during this request has not reached the keeper yet.
     const after = await this.change(entry.taskId, (now) =>
       now.state === entry.state ? { ...now, state: 'kept', offer: undefined, task: task ?? now.task } : now,
@@ -299,7 +312,7 @@ export class HandOvers {
     if (entry?.offer === undefined) return
     const { request, offer } = entry
     if (entry.state === 'withdrawn')
-      await this.change(taskId, (now) => endedHere(now, 'cancelled', 'cancelled', clock.wall()))
+      await this.change(taskId, (now) => markEndedLocally(now, 'cancelled', 'cancelled', clock.wall()))
     else if (request === undefined || request.keeper !== undefined) await this.fail(entry, refusal.message)
     else
       await submit({
@@ -343,7 +356,12 @@ export class HandOvers {
         taskIds: asked.map(({ taskId }) => taskId),
         newerThanUnixMs: at === 0 ? newerThanUnixMs : undefined,
       }
-      const { reports, listedUntilUnixMs } = await this.init.rpc.request(keeper, REPORT, question, TIMEOUT_MS)
+      const { reports, listedUntilUnixMs } = await this.init.rpc.request(
+        keeper,
+        KEEPER_REPORT,
+        question,
+        TIMEOUT_MS,
+      )
       for (const report of reports) await this.take(report, entries)
       if (listedUntilUnixMs !== undefined) this.listedUntil.set(keeper, listedUntilUnixMs)
       for (const entry of asked)
@@ -386,7 +404,9 @@ export class HandOvers {
     const { clock, onFailed } = this.init
     const hasEnded = this.entries.get(taskId)?.task.endedUnixMs !== undefined
     const entry = await this.change(taskId, (now) =>
-      hasEnded ? { ...now, state: 'over' } : { ...endedHere(now, 'failed', error, clock.wall()), ...more },
+      hasEnded
+        ? { ...now, state: 'over' }
+        : { ...markEndedLocally(now, 'failed', error, clock.wall()), ...more },
     )
     if (entry !== undefined && !hasEnded) onFailed?.(entry.task)
   }

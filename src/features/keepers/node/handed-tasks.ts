@@ -11,12 +11,18 @@ import {
   type TaskView,
 } from '../../../node/control/index.ts'
 import { type Host, sleep } from '../../../node/index.ts'
-import type { Anywhere } from '../../anywhere/index.ts'
+import type { TaskLookupService } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import type { Downloads } from './downloads.ts'
-import { endedHere, type HandOverRecord, isUnanswered, resultsMark, seenHere } from './hand-over-record.ts'
+import {
+  type HandOverRecord,
+  isUnanswered,
+  markEndedLocally,
+  resultsFingerprint,
+  toLocalTaskView,
+} from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
-import { REPEAT } from './messages.ts'
+import { KEEPER_REPEAT } from './messages.ts'
 import { machineOf } from './new-tasks.ts'
 import type { OutputCopies } from './output-copies.ts'
 
@@ -36,7 +42,7 @@ const TIMEOUT_MS = 10_000
 
 interface HandedTasksInit {
   readonly host: Host
-  readonly anywhere: Pick<Anywhere, 'forwarding' | 'mesh'>
+  readonly anywhere: Pick<TaskLookupService, 'forwarding' | 'mesh'>
   readonly handOvers: HandOvers
   readonly downloads: Pick<Downloads, 'now'>
   readonly outputs: Pick<OutputCopies, 'read'>
@@ -115,7 +121,7 @@ export class HandedTasks {
 
   private seen(id: TaskId, view: TaskView): TaskView {
     const entry = this.findHandOver(id)
-    return entry === undefined || view.source === 'note' ? view : seenHere(entry, view)
+    return entry === undefined || view.source === 'note' ? view : toLocalTaskView(entry, view)
   }
 
   private async withResults(id: TaskId, view: TaskView, signal?: AbortSignal): Promise<TaskView> {
@@ -135,12 +141,12 @@ export class HandedTasks {
     // An interim download is in the answer and not in the record.
     const seen =
       entry &&
-      seenHere(
+      toLocalTaskView(
         {
           ...entry,
           folder: entry.folder && {
             ...entry.folder,
-            downloaded: failed ? undefined : resultsMark(id === entry.taskId ? view : entry.task),
+            downloaded: failed ? undefined : resultsFingerprint(id === entry.taskId ? view : entry.task),
           },
         },
         view,
@@ -198,7 +204,7 @@ export class HandedTasks {
       }
       const error = `given up while its keeper ${keeper.name} was out of reach; it may still run`
       const entry = await handOvers.change(id, (now) => {
-        const ended = endedHere(now, 'cancelled', error, host.clock.wall())
+        const ended = markEndedLocally(now, 'cancelled', error, host.clock.wall())
         return { ...ended, isGivenUp: true, task: { ...ended.task, mayBeRunning: true } }
       })
       if (entry === undefined) throw thrown
@@ -261,7 +267,7 @@ export class HandedTasks {
     try {
       return await this.init.host.node.rpc.request(
         keeper.peer,
-        REPEAT,
+        KEEPER_REPEAT,
         { taskId: id, onlyFailed },
         TIMEOUT_MS,
       )

@@ -1,10 +1,10 @@
 import { CodedError, type PeerId, present } from '../../../base/index.ts'
 import { blockerOf } from '../../../membership/index.ts'
-import type { Host, Parts } from '../../../node/index.ts'
+import type { FeatureParts, Host } from '../../../node/index.ts'
 import { NO_SECRETS } from '../../../node/index.ts'
 import { anywhereFeature } from '../../anywhere/index.ts'
 import { filesFeature, type KeeperFiles } from '../../files/index.ts'
-import { blockerToKeeping } from './choice.ts'
+import { findKeeperBlocker } from './choice.ts'
 import { Downloads } from './downloads.ts'
 import { type HandOverRecord, isUnanswered } from './hand-over-record.ts'
 import { HandOvers } from './hand-overs.ts'
@@ -14,18 +14,18 @@ import { machineOf, NewTasks } from './new-tasks.ts'
 import { OutputCopies } from './output-copies.ts'
 
 export {
-  endedHere,
   type HandOverRecord,
   handOverSchema,
   isGivenUp,
   isUnanswered,
+  markEndedLocally,
 } from './hand-over-record.ts'
 // For simulations.
 export { HandOvers } from './hand-overs.ts'
 export { Keeper } from './keeper.ts'
-export { TAKE } from './messages.ts'
+export { KEEPER_TAKE } from './messages.ts'
 
-export function create(host: Host): Parts {
+export function create(host: Host): FeatureParts {
   // The services of other features exist only after `create`.
   let parts: ReturnType<typeof connect> | undefined
   return {
@@ -85,7 +85,7 @@ function connect(host: Host): {
       const order = blockerOf({ ...node.orders.adminState(from), maintenance: undefined })
       return order
         ? `${node.rpc.nameOf(from)} is ${order}`
-        : blockerToKeeping(machineOf(host, identity.peerId))
+        : findKeeperBlocker(machineOf(host, identity.peerId))
     },
     remembered: (id) => anywhere.history.get(id),
   })

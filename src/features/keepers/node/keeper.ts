@@ -16,8 +16,8 @@ import {
 } from '../../../base/index.ts'
 import { number, optional, type RunRequest, type TaskView, taskIdField } from '../../../node/control/index.ts'
 import {
+  buildRetryRequest,
   type Rpc,
-  repeatedTask,
   type Scheduler,
   type Submitter,
   sleep,
@@ -25,11 +25,19 @@ import {
 } from '../../../node/index.ts'
 import { peerErrorSchema } from '../../../node/peers/index.ts'
 import type { ListedMetaStore } from '../../../store/index.ts'
-import { type FilesProgress, filesOf, namesOnly, type TaskRecord } from '../../../task/index.ts'
-import { shortened } from '../../anywhere/spec.ts'
+import { type FilesProgress, filesOf, redactSecretSources, type TaskRecord } from '../../../task/index.ts'
+import { abridgeTaskView } from '../../anywhere/spec.ts'
 import type { KeeperFiles } from '../../files/index.ts'
-import { type Answer, type Offer, REPEAT, REPORT, TAKE, type TaskReport, WITHDRAW } from './messages.ts'
-import { Saved } from './saved.ts'
+import {
+  type HandOverOffer,
+  KEEPER_REPEAT,
+  KEEPER_REPORT,
+  KEEPER_TAKE,
+  KEEPER_WITHDRAW,
+  type KeeperAnswer,
+  type TaskReport,
+} from './messages.ts'
+import { PerTaskStore } from './saved.ts'
 
 /** A request that takes longer gets the answer `pending`. */
 const ANSWER_MS = 500
@@ -65,13 +73,13 @@ const isTransient = ({ code }: CodedError): boolean =>
 
 export class Keeper {
   private readonly init: KeeperInit
-  private readonly verdicts: Saved<Verdict>
+  private readonly verdicts: PerTaskStore<Verdict>
   private readonly deciding = new Map<TaskId, Deciding>()
   private isStopped = false
 
   constructor(init: KeeperInit) {
     this.init = init
-    this.verdicts = new Saved(init.meta, 'verdict/', verdictSchema, init.logger)
+    this.verdicts = new PerTaskStore(init.meta, 'verdict/', verdictSchema, init.logger)
   }
 
   /** Call this after the journal has been loaded, and before it can drop a task. */
@@ -83,10 +91,10 @@ export class Keeper {
         this.answer(taskId, async () => undefined).catch((err: unknown) =>
           logger.warn({ err }, 'a hand-over could not be noted'),
         )
-    rpc.handle(TAKE, (offer, from) =>
+    rpc.handle(KEEPER_TAKE, (offer, from) =>
       this.answer(offer.taskId, (deciding) => this.take(offer, from, deciding)),
     )
-    rpc.handle(WITHDRAW, async ({ taskId }, from) => {
+    rpc.handle(KEEPER_WITHDRAW, async ({ taskId }, from) => {
       this.deciding.get(taskId)?.withdrawal.abort()
       const answer = await this.answer(taskId, () =>
         Promise.reject(new CodedError('keeper.withdrawn', { taskId })),
@@ -97,7 +105,7 @@ export class Keeper {
       await this.written(taskId)
       return answer
     })
-    rpc.handle(REPORT, async ({ taskIds, newerThanUnixMs = Number.POSITIVE_INFINITY }, from) => {
+    rpc.handle(KEEPER_REPORT, async ({ taskIds, newerThanUnixMs = Number.POSITIVE_INFINITY }, from) => {
       const newer = submitter
         .records()
         .filter(
@@ -109,11 +117,11 @@ export class Keeper {
       const reports = (await Promise.all([...ids].map((id) => this.report(id, from)))).flat()
       return { reports, listedUntilUnixMs: newer.at(-1)?.createdUnixMs }
     })
-    rpc.handle(REPEAT, ({ taskId, onlyFailed }, from) => {
+    rpc.handle(KEEPER_REPEAT, ({ taskId, onlyFailed }, from) => {
       const record = submitter.get(taskId)?.task.record
       if (record === undefined || !this.isOf(from, record))
         throw new CodedError('task.only_history', { taskId })
-      return repeatedTask(record, { onlyFailed })
+      return buildRetryRequest(record, { onlyFailed })
     })
   }
 
@@ -131,7 +139,7 @@ export class Keeper {
   private async answer(
     taskId: TaskId,
     take: (deciding: Omit<Deciding, 'done'>) => Promise<void>,
-  ): Promise<Answer> {
+  ): Promise<KeeperAnswer> {
     if (this.verdicts.get(taskId) === undefined && !this.deciding.has(taskId)) {
       const state = { withdrawal: new AbortController() }
       const done = this.decide(taskId, () => take(state)).finally(() => this.deciding.delete(taskId))
@@ -168,7 +176,7 @@ export class Keeper {
     await this.verdicts.remove(all.filter(isOld))
   }
 
-  private async take(offer: Offer, owner: PeerId, deciding: Omit<Deciding, 'done'>): Promise<void> {
+  private async take(offer: HandOverOffer, owner: PeerId, deciding: Omit<Deciding, 'done'>): Promise<void> {
     const { rpc, blocker, submit, submitter, files } = this.init
     const { taskId, idempotencyKey, request } = offer
     const why = blocker(owner)
@@ -176,7 +184,7 @@ export class Keeper {
     const own = {
       ...request,
       // This machine's secret store may have a different value under the same name.
-      ...(request.secrets && { secrets: namesOnly(request.secrets) }),
+      ...(request.secrets && { secrets: redactSecretSources(request.secrets) }),
       awaitsStart: false,
       names: { taskId, idempotencyKey },
       typedOn: rpc.nameOf(owner) as NodeId,
@@ -227,7 +235,7 @@ export class Keeper {
 
   private viewOf(taskId: TaskId): TaskView | undefined {
     const record = this.init.submitter.get(taskId)?.task.record
-    return record === undefined ? this.init.remembered?.(taskId) : shortened(taskView(record))
+    return record === undefined ? this.init.remembered?.(taskId) : abridgeTaskView(taskView(record))
   }
 
   private isOf(peer: PeerId, { typedOn }: Pick<TaskRecord, 'typedOn'>): boolean {

@@ -11,7 +11,7 @@ import {
   taskSchema,
   text,
 } from '../../../node/control/index.ts'
-import { json, peerErrorSchema, peerRequest } from '../../../node/peers/index.ts'
+import { jsonBodyCodec, peerErrorSchema, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 
 const taskId = text.regex(/^[1-9]\d{0,14}$/).pipe(taskIdField)
@@ -25,7 +25,7 @@ export const offerSchema = z.object({
   /** Set if the task has a folder: the folder's id, and the paths of large earlier results that the task needs. `isSnapshot` requires the feature `snapshots`. */
   files: optional(z.object({ workspace: word, wanted: list(text), isSnapshot: optional(z.boolean()) })),
 })
-export type Offer = z.infer<typeof offerSchema>
+export type HandOverOffer = z.infer<typeof offerSchema>
 
 /** `taken` and `refused` are final. `task` is absent if the keeper accepted the task and has since lost it. */
 const answerSchema = z.discriminatedUnion('verdict', [
@@ -36,20 +36,20 @@ const answerSchema = z.discriminatedUnion('verdict', [
     moved: optional(z.object({ files: count, bytes: count, filesTotal: count, bytesTotal: count })),
   }),
 ])
-export type Answer = z.infer<typeof answerSchema>
+export type KeeperAnswer = z.infer<typeof answerSchema>
 
 /** Offers a task to a keeper. Safe to repeat at any time. */
-export const TAKE = peerRequest('keeper.take', {
+export const KEEPER_TAKE = peerRequest('keeper.take', {
   roles: ADMIN,
-  input: json(offerSchema),
-  output: json(answerSchema),
+  input: jsonBodyCodec(offerSchema),
+  output: jsonBodyCodec(answerSchema),
 })
 
 /** The keeper refuses the task, or cancels it if it has taken it already. */
-export const WITHDRAW = peerRequest('keeper.withdraw', {
+export const KEEPER_WITHDRAW = peerRequest('keeper.withdraw', {
   roles: ADMIN,
   input: z.object({ taskId }),
-  output: json(answerSchema),
+  output: jsonBodyCodec(answerSchema),
 })
 
 const reportSchema = z.object({
@@ -62,18 +62,18 @@ const reportSchema = z.object({
 export type TaskReport = z.infer<typeof reportSchema>
 
 /** Returns the state of the caller's listed tasks, and of its newer tasks that retries at the keeper have created. */
-export const REPORT = peerRequest('keeper.report', {
+export const KEEPER_REPORT = peerRequest('keeper.report', {
   roles: ADMIN,
   input: z.object({
     taskIds: z.array(taskId).max(LIMITS.reportedTasksMax),
     newerThanUnixMs: z.number().optional(),
   }),
-  output: json(z.object({ reports: list(reportSchema), listedUntilUnixMs: optional(z.number()) })),
+  output: jsonBodyCodec(z.object({ reports: list(reportSchema), listedUntilUnixMs: optional(z.number()) })),
 })
 
 /** Returns the run request for a retry. It contains environment variables, so only the machine that the task came from gets it. */
-export const REPEAT = peerRequest('keeper.repeat', {
+export const KEEPER_REPEAT = peerRequest('keeper.repeat', {
   roles: ADMIN,
   input: z.object({ taskId, onlyFailed: z.boolean() }),
-  output: json(runRequestSchema),
+  output: jsonBodyCodec(runRequestSchema),
 })

@@ -3,18 +3,19 @@
 import { basename, isAbsolute, relative } from 'node:path'
 import {
   CodedError,
+  formatSize,
   LIMITS,
   type PeerId,
   present,
   type Reason,
-  sizeText,
   type TaskId,
 } from '../../../base/index.ts'
 import { knowsFeature } from '../../../membership/index.ts'
 import { CORE_CALLS, type RunRequest, type TaskView } from '../../../node/control/index.ts'
 import {
   batchFields,
-  checkSize,
+  buildTaskWork,
+  checkWorkSize,
   type Host,
   NO_SECRETS,
   noSuchNode,
@@ -22,15 +23,14 @@ import {
   taskView,
   unpredictableTaskIds,
   withSecretsKept,
-  workOf,
   workspaceIdOf,
 } from '../../../node/index.ts'
 import { findUsedOptions, requiredFeature } from '../../../node/task-options/index.ts'
-import { canPass } from '../../../placement/index.ts'
-import type { Anywhere } from '../../anywhere/index.ts'
-import { shortened } from '../../anywhere/spec.ts'
+import { isTransientReason } from '../../../placement/index.ts'
+import type { TaskLookupService } from '../../anywhere/index.ts'
+import { abridgeTaskView } from '../../anywhere/spec.ts'
 import { areNested } from '../../files/index.ts'
-import { blockerToKeeping, chooseKeeper, type Machine, sleeps } from './choice.ts'
+import { chooseKeeper, findKeeperBlocker, isExpectedToSleep, type Machine } from './choice.ts'
 import type { Downloads } from './downloads.ts'
 import type { HandOverRecord } from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
@@ -48,7 +48,7 @@ type Dependency = NonNullable<RunRequest['after']>[number] & {
 
 interface NewTasksInit {
   readonly host: Host
-  readonly anywhere: Pick<Anywhere, 'mesh'>
+  readonly anywhere: Pick<TaskLookupService, 'mesh'>
   readonly handOvers: HandOvers
   readonly downloads: Pick<Downloads, 'inTurn'>
 }
@@ -116,7 +116,9 @@ export class NewTasks {
 
   private get sleeps(): boolean {
     const { host } = this.init
-    return host.node.rights.role === 'admin' && sleeps(machineOf(host, host.identity.peerId).record)
+    return (
+      host.node.rights.role === 'admin' && isExpectedToSleep(machineOf(host, host.identity.peerId).record)
+    )
   }
 
   private namedKeeper({ keeper }: RunRequest): PeerId | undefined {
@@ -134,7 +136,7 @@ export class NewTasks {
     const machine = machineOf(host, peer)
     const why =
       this.blockerHere(request) ??
-      blockerToKeeping({ ...machine, isThere: true }, this.requiredFeatures(request))
+      findKeeperBlocker({ ...machine, isThere: true }, this.requiredFeatures(request))
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: machine.name, why })
     return machine
   }
@@ -152,7 +154,7 @@ export class NewTasks {
       request.array !== undefined &&
       Buffer.byteLength(JSON.stringify(request)) > LIMITS.handedRequestBytesMax
     )
-      return `the list of the array has more than ${sizeText(LIMITS.handedRequestBytesMax)}`
+      return `the list of the array has more than ${formatSize(LIMITS.handedRequestBytesMax)}`
     const open = handOvers.all().filter(({ state }) => state !== 'over').length
     return open < LIMITS.handedOverMax ? undefined : `this machine has ${open} unfinished tasks at keepers`
   }
@@ -279,7 +281,8 @@ export class NewTasks {
       .every(({ self, peer }) => self || !machineOf(this.init.host, peer).isThere)
     const others = plan.nodes.filter(
       ({ node, eligible, reasons }) =>
-        node !== identity.nodeId && (eligible || reasons.every((reason) => canPass(reason as Reason))),
+        node !== identity.nodeId &&
+        (eligible || reasons.every((reason) => isTransientReason(reason as Reason))),
     )
     return {
       fits: !(isSingle && startsHere) && others.length >= (request.machines ?? 1),
@@ -296,7 +299,7 @@ export class NewTasks {
       idempotencyKey: unpredictableTaskIds.newIdempotencyKey(),
     }
     const { taskId } = names
-    checkSize(workOf(host.core.accepted(request)))
+    checkWorkSize(buildTaskWork(host.core.accepted(request)))
     batchFields(request)
     const begin = (): ReturnType<NewTasks['storeHandOver']> =>
       this.storeHandOver({ ...request, names }, keeper, isUnsent)
@@ -396,7 +399,7 @@ export class NewTasks {
       },
     }
     const now = host.clock.wall()
-    const task = shortened({
+    const task = abridgeTaskView({
       taskId,
       argv: request.argv,
       name: request.name,

@@ -2,15 +2,15 @@
 
 import { type Logger, type TaskId, toCodedError } from '../../../base/index.ts'
 import { CORE_CALLS, type LogEvent, type LogRequest, type Report } from '../../../node/control/index.ts'
-import { COPIED_LOG, readTaskLog } from '../../../node/index.ts'
+import { COPIED_LOG_PREFIX, readTaskLog } from '../../../node/index.ts'
 import type { OutputLogs } from '../../../task/index.ts'
-import type { Anywhere } from '../../anywhere/index.ts'
+import type { TaskLookupService } from '../../anywhere/index.ts'
 import type { HandOverRecord } from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
 
 interface OutputCopiesInit {
   readonly logs: OutputLogs
-  readonly forwarding: Anywhere['forwarding']
+  readonly forwarding: TaskLookupService['forwarding']
   readonly handOvers: HandOvers
   readonly logger: Logger
 }
@@ -39,7 +39,7 @@ export class OutputCopies {
   }
 
   async read(id: TaskId, request: LogRequest, report: Report<LogEvent>, signal: AbortSignal): Promise<void> {
-    const log = await this.init.logs.open(COPIED_LOG + id)
+    const log = await this.init.logs.open(COPIED_LOG_PREFIX + id)
     await readTaskLog(log, { isSettled: true, nextChange: async () => undefined }, request, report, signal)
   }
 
@@ -47,7 +47,7 @@ export class OutputCopies {
   async remove(ids: readonly TaskId[]): Promise<void> {
     const { logs, logger } = this.init
     try {
-      for (const id of ids) await logs.remove(COPIED_LOG + id)
+      for (const id of ids) await logs.remove(COPIED_LOG_PREFIX + id)
     } catch (err) {
       logger.warn({ err }, 'copies of output could not be deleted')
     }
@@ -55,7 +55,7 @@ export class OutputCopies {
 
   private async copy({ taskId, keeper }: HandOverRecord): Promise<void> {
     const { logs, forwarding, handOvers } = this.init
-    const log = await logs.open(COPIED_LOG + taskId)
+    const log = await logs.open(COPIED_LOG_PREFIX + taskId)
     const keep: Report<LogEvent> = async (event) =>
       void (await (event.type === 'output' ? log.append(event.stream, event.chunk) : log.skip(event.bytes)))
     const asked = [taskId, { follow: false, tail: { from: log.end } }, keep, new AbortController().signal]

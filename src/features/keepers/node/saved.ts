@@ -4,7 +4,7 @@ import { fromJson, toJson } from '../../../node/index.ts'
 import type { ListedMetaStore } from '../../../store/index.ts'
 
 /** One record per task in the node's meta store. `get` and `all` return only what has been written to disk. */
-export class Saved<Item extends { readonly taskId: string; readonly atUnixMs: number }> {
+export class PerTaskStore<Item extends { readonly taskId: string; readonly atUnixMs: number }> {
   private readonly meta: ListedMetaStore
   private readonly prefix: string
   private readonly items = new Map<string, Item>()

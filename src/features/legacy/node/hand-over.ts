@@ -29,7 +29,7 @@ const RESULT_TYPES: ReadonlySet<string> = new Set([RESULT_TYPE, 'job_result', 'j
 /** Legacy workers may take the most urgent message first. */
 const URGENT = 255
 
-export interface HandOverParts {
+export interface LegacyExecutionParts {
   readonly mesh: LegacyMesh
   /** The messages in an inbox, as this node knows them. */
   readonly inbox: (agent: string) => readonly StoredMessage[]
@@ -45,17 +45,22 @@ export interface LegacyWorker {
   readonly agent: string
 }
 
-export class HandOver implements Execution {
+export class LegacyExecution implements Execution {
   readonly executionId: ExecutionSpec['executionId']
   readonly started: Execution['started']
   readonly ended: Promise<ExecutionEnd>
-  private readonly parts: HandOverParts
+  private readonly parts: LegacyExecutionParts
   private readonly spec: ExecutionSpec
   private readonly worker: LegacyWorker
   private deadline: ExecutionDeadline
   private isUnwanted = false
 
-  constructor(parts: HandOverParts, spec: ExecutionSpec, worker: LegacyWorker, onOutput: OutputReader) {
+  constructor(
+    parts: LegacyExecutionParts,
+    spec: ExecutionSpec,
+    worker: LegacyWorker,
+    onOutput: OutputReader,
+  ) {
     this.executionId = spec.executionId
     this.parts = parts
     this.spec = spec

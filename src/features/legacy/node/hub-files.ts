@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import { z } from 'zod'
 import { CodedError, type UnixMs, unixMs } from '../../../base/index.ts'
-import { rememberedToken } from '../../../http/index.ts'
+import { buildUsedTokenEntry } from '../../../http/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
 import { type HubItem, hubItemSchema } from '../spec.ts'
 
@@ -80,7 +80,7 @@ export async function readHub(folder: string, now: UnixMs): Promise<HubContents>
   const stopped = (known?.nodes ?? []).filter(({ quarantined }) => quarantined === true)
   const tokens = (replay?.jwt_jti ?? []).map(([jti, expiresAt]) => ({
     kind: 'token' as const,
-    ...rememberedToken(jti, expiresAt),
+    ...buildUsedTokenEntry(jti, expiresAt),
   }))
   const valid = tokens.filter(({ forgetUnixMs }) => forgetUnixMs > now)
   return {

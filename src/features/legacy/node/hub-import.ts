@@ -4,7 +4,7 @@ import { CodedError, type ErrorCode, LIMITS, type ScopeKey, toCodedError } from 
 import type { LegacyNodeRecord } from '../../../http/index.ts'
 import type { HubImportRequest, HubItem, HubOutcome } from '../spec.ts'
 import { LegacyAuthority, type LegacyAuthorityInit } from './legacy-authority.ts'
-import { mailOf } from './legacy-messages.ts'
+import { encodeMailMessage } from './legacy-messages.ts'
 import { LegacyRegistry } from './legacy-registry.ts'
 
 /**
@@ -93,7 +93,7 @@ export class HubImport {
   ): Promise<void> {
     const origin = { source, id, createdUnixMs }
     const rowsMax = this.init.messagesMax
-    await this.authority.execute({ type: 'mail.deliver', ...mailOf(message), origin, rowsMax })
+    await this.authority.execute({ type: 'mail.deliver', ...encodeMailMessage(message), origin, rowsMax })
   }
 
   /** The holder cannot renew the lease under its old id, but no other node gets the key before the original expiry. */

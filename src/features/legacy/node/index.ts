@@ -12,19 +12,19 @@ import {
   type StoredMessage,
 } from '../../../http/index.ts'
 import { blockerOf } from '../../../membership/index.ts'
-import { credentialsOf, type WholeConfig } from '../../../node/config/index.ts'
+import { loadFacadeCredentials, type WholeConfig } from '../../../node/config/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { ResultKey } from '../../../node/identity/index.ts'
-import { type Host, type Parts, servesOtherAccounts } from '../../../node/index.ts'
+import { type FeatureParts, type Host, servesOtherAccounts } from '../../../node/index.ts'
 import { ROLE_TABLE } from '../../../node/roles/index.ts'
-import { accountOf } from '../../../os/index.ts'
+import { findClientUid } from '../../../os/index.ts'
 import type { Fallback } from '../../../task/index.ts'
 import type { LEGACY_CALLS } from '../spec.ts'
-import type { HandOverParts } from './hand-over.ts'
+import type { LegacyExecutionParts } from './hand-over.ts'
 import { HubImport } from './hub-import.ts'
-import { isSilent, LegacyExecutor, legacyWorkerOf, variablesFor } from './legacy-executor.ts'
+import { buildLegacyWorkerEnv, isSilent, LegacyExecutor, legacyWorkerOf } from './legacy-executor.ts'
 import { createLegacyMesh } from './legacy-mesh.ts'
-import { storedMessage } from './legacy-messages.ts'
+import { decodeMailMessage } from './legacy-messages.ts'
 import { LegacyWork } from './legacy-work.ts'
 import { RecentClients } from './recent-clients.ts'
 
@@ -33,11 +33,11 @@ export interface LegacyService {
   readonly clients: RecentClients
 }
 
-export function create(host: Host): Parts<typeof LEGACY_CALLS, LegacyService> {
+export function create(host: Host): FeatureParts<typeof LEGACY_CALLS, LegacyService> {
   const { config, node, stores, audit, clock, switches } = host
   const mesh = meshOf(host)
   const clients = new RecentClients(clock)
-  const credentials = credentialsOf(config)
+  const credentials = loadFacadeCredentials(config)
   const hub = new HubImport({ ...host, ...config, messagesMax: config.facade.messagesMax })
   const isOpenToAll = (): boolean =>
     config.facade.legacy &&
@@ -83,7 +83,12 @@ function toLegacyWorker(
     throw new CodedError('container.legacy_worker', { node: worker.nodeId })
   const [name] = demand.resources?.paths ?? []
   if (name !== undefined) throw new CodedError('path.missing', { node: worker.nodeId, name })
-  return { ...request, fallback, on: identity.nodeId, env: { ...env, ...variablesFor(worker, fallback) } }
+  return {
+    ...request,
+    fallback,
+    on: identity.nodeId,
+    env: { ...env, ...buildLegacyWorkerEnv(worker, fallback) },
+  }
 }
 
 /** Cached per socket: a client sends many requests over one connection, and reading the kernel's socket table takes a millisecond. */
@@ -91,7 +96,7 @@ const accounts = new WeakMap<Socket, Promise<boolean>>()
 
 function isOwnAccount(socket: Socket): Promise<boolean> {
   const known =
-    accounts.get(socket) ?? accountOf(socket).then((uid) => uid === 0 || uid === process.geteuid?.())
+    accounts.get(socket) ?? findClientUid(socket).then((uid) => uid === 0 || uid === process.geteuid?.())
   accounts.set(socket, known)
   return known
 }
@@ -163,7 +168,7 @@ function createLegacyWork(host: Host, command: string): LegacyWork {
 }
 
 /** For tasks that this node hands over to legacy workers. */
-function handOverParts(host: Host): HandOverParts {
+function handOverParts(host: Host): LegacyExecutionParts {
   const { node, clock, scheduler } = host
   return {
     mesh: meshOf(host),
@@ -193,7 +198,7 @@ function meshOf(host: Host): LegacyMesh {
 function inboxOf({ node }: Host, agent: string): StoredMessage[] {
   const { mailbox } = node.authority.machine.legacy
   const messages = mailbox.list(agent, Number.POSITIVE_INFINITY, ROWS_MAX)
-  return messages.map((message) => storedMessage(message, mailbox.claimOf(message.id, node.authorityNow)))
+  return messages.map((message) => decodeMailMessage(message, mailbox.claimOf(message.id, node.authorityNow)))
 }
 
 // Simulations run legacy clients without the rest of this feature.

@@ -7,7 +7,7 @@ import type { Execution, ExecutionSpec, OutputReader } from '../../../exec/index
 import type { WholeConfig } from '../../../node/config/index.ts'
 import type { Executor } from '../../../node/index.ts'
 import type { Fallback } from '../../../task/index.ts'
-import { HandOver, type HandOverParts, type LegacyWorker } from './hand-over.ts'
+import { LegacyExecution, type LegacyExecutionParts, type LegacyWorker } from './hand-over.ts'
 
 /** The target is passed in the task's environment, because that is the only part of a task that only the executor reads. */
 const VARIABLE = 'POPULI_OLD_WORKER'
@@ -21,7 +21,7 @@ const SILENCE_MS_MAX = 100_000
 const REMEMBERED_MAX = 1000
 
 /** The environment variables that route a task to a legacy worker. */
-export const variablesFor = (
+export const buildLegacyWorkerEnv = (
   { nodeId, agent }: LegacyWorker,
   fallback: Fallback,
 ): Readonly<Record<string, string>> => ({
@@ -46,11 +46,11 @@ export const isSilent = (seenUnixMs: number, now: number): boolean => now - seen
 
 export class LegacyExecutor implements Executor {
   private readonly executor: Executor
-  private readonly parts: () => HandOverParts
+  private readonly parts: () => LegacyExecutionParts
   private readonly handedOver = new Set<string>()
 
   /** @param parts called only when a task is handed over to a legacy worker. */
-  constructor(executor: Executor, parts: () => HandOverParts) {
+  constructor(executor: Executor, parts: () => LegacyExecutionParts) {
     this.executor = executor
     this.parts = parts
   }
@@ -66,6 +66,6 @@ export class LegacyExecutor implements Executor {
     const [oldest] = this.handedOver
     if (oldest !== undefined && this.handedOver.size >= REMEMBERED_MAX) this.handedOver.delete(oldest)
     this.handedOver.add(task)
-    return new HandOver(this.parts(), { ...spec, env }, { agent, nodeId: name.join('@') }, onOutput)
+    return new LegacyExecution(this.parts(), { ...spec, env }, { agent, nodeId: name.join('@') }, onOutput)
   }
 }

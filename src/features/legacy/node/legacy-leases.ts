@@ -1,5 +1,5 @@
 /** Leases for legacy clients. */
-import { untilOf } from '../../../authority/index.ts'
+import { decodeAnswerExpiry } from '../../../authority/index.ts'
 import {
   CodedError,
   type LeaseId,
@@ -10,7 +10,7 @@ import {
 } from '../../../base/index.ts'
 import type { ExecLease } from '../../../http/index.ts'
 import type { LegacyAuthority } from './legacy-authority.ts'
-import { claimerNamed, leaseIdOf } from './legacy-names.ts'
+import { parseClaimerName, parseLegacyLeaseId } from './legacy-names.ts'
 
 /** How long to wait for an expired lease to be removed. That takes a moment, unless a new leader must first wait a full TTL. */
 const ENDING_MS = 1500
@@ -33,13 +33,13 @@ export class LegacyLeases {
 
   async grant(scopeKey: string, claimer: string): Promise<ExecLease> {
     const { authority, leaseTtlMs: ttlMs } = this.init
-    const wanted = { scopeKey: scopeKey as ScopeKey, claimer: claimerNamed(claimer), ttlMs }
+    const wanted = { scopeKey: scopeKey as ScopeKey, claimer: parseClaimerName(claimer), ttlMs }
     const command = { type: 'exec.grant', ...wanted } as const
     for (let waitedMs = 0; ; waitedMs += POLL_MS) {
       try {
         const answer = await authority.execute(command)
         const leaseId = answer.id as LeaseId
-        return { leaseId, scopeKey, holderNodeId: claimer, expiresUnixMs: untilOf(answer) }
+        return { leaseId, scopeKey, holderNodeId: claimer, expiresUnixMs: decodeAnswerExpiry(answer) }
       } catch (thrown) {
         const { code, details } = toCodedError(thrown)
         if (code !== 'lease.held' || details['isOver'] !== true) throw thrown
@@ -79,11 +79,15 @@ export class LegacyLeases {
   }
 
   async revoke(leaseId: string): Promise<void> {
-    await this.init.authority.execute({ type: 'lease.revoke', leaseId: leaseIdOf(leaseId), force: false })
+    await this.init.authority.execute({
+      type: 'lease.revoke',
+      leaseId: parseLegacyLeaseId(leaseId),
+      force: false,
+    })
   }
 }
 
 const heldBy = (leaseId: string, claimer: string) => ({
-  leaseId: leaseIdOf(leaseId),
-  claimer: claimerNamed(claimer),
+  leaseId: parseLegacyLeaseId(leaseId),
+  claimer: parseClaimerName(claimer),
 })

@@ -1,12 +1,12 @@
 /** The mailbox for legacy clients. */
 
-import { type MailMessage, untilOf } from '../../../authority/index.ts'
+import { decodeAnswerExpiry, type MailMessage } from '../../../authority/index.ts'
 import { CodedError } from '../../../base/index.ts'
 import type { LegacyMesh, NewMessage, QueueStats, StoredMessage } from '../../../http/index.ts'
 import { blockerOfRefusal } from '../../../node/index.ts'
 import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
-import { mailOf, queueStats, storedMessage } from './legacy-messages.ts'
-import { addressOf, claimerNamed } from './legacy-names.ts'
+import { decodeMailMessage, encodeMailMessage, queueStats } from './legacy-messages.ts'
+import { parseClaimerName, parseMessageAddress } from './legacy-names.ts'
 
 export class LegacyMailbox {
   private readonly authority: LegacyAuthority
@@ -24,7 +24,11 @@ export class LegacyMailbox {
 
   async deliver(message: NewMessage): Promise<number> {
     const rowsMax = this.init.messagesMax
-    const { id } = await this.authority.execute({ type: 'mail.deliver', ...mailOf(message), rowsMax })
+    const { id } = await this.authority.execute({
+      type: 'mail.deliver',
+      ...encodeMailMessage(message),
+      rowsMax,
+    })
     return id
   }
 
@@ -34,7 +38,7 @@ export class LegacyMailbox {
     const { now } = this.authority
     return this.mailbox
       .list(receiver, beforeId, limit)
-      .map((message) => storedMessage(message, this.mailbox.claimOf(message.id, now)))
+      .map((message) => decodeMailMessage(message, this.mailbox.claimOf(message.id, now)))
   }
 
   async claim(receiver: string, claimer: string): Promise<StoredMessage | undefined> {
@@ -46,7 +50,7 @@ export class LegacyMailbox {
         throw new CodedError('claimer.unknown', { claimer })
       if (this.next(receiver, claimer) === undefined) return undefined
     }
-    const wanted = { receiver, claimer: claimerNamed(claimer), ttlMs: init.leaseTtlMs }
+    const wanted = { receiver, claimer: parseClaimerName(claimer), ttlMs: init.leaseTtlMs }
     const command = { type: 'mail.claim', ...wanted } as const
     const claimed = await authority.attempt(command, (code) => blockerOfRefusal(code) !== undefined)
     if (claimed === undefined || claimed.id === 0) return undefined
@@ -54,16 +58,16 @@ export class LegacyMailbox {
     const message = this.mailbox.open(claimed.id)
     // Another client has acknowledged the message meanwhile, so the next one is tried.
     if (message === undefined) return this.claim(receiver, claimer)
-    return storedMessage(message, { nodeId: claimer, untilUnixMs: untilOf(claimed) })
+    return decodeMailMessage(message, { nodeId: claimer, untilUnixMs: decodeAnswerExpiry(claimed) })
   }
 
   async acknowledge(receiver: string, id: number): Promise<void> {
-    await this.authority.execute({ type: 'mail.acknowledge', ...addressOf(receiver, id) })
+    await this.authority.execute({ type: 'mail.acknowledge', ...parseMessageAddress(receiver, id) })
   }
 
   async renewClaim(receiver: string, id: number, claimer: string): Promise<void> {
     const ttlMs = this.init.leaseTtlMs
-    const wanted = { ...addressOf(receiver, id), claimer: claimerNamed(claimer), ttlMs }
+    const wanted = { ...parseMessageAddress(receiver, id), claimer: parseClaimerName(claimer), ttlMs }
     await this.authority.execute({ type: 'mail.renew', ...wanted })
   }
 

@@ -20,7 +20,7 @@ const contentSchema = z.object({
 })
 
 /** @throws CodedError `limit.exceeded` */
-export function mailOf(message: NewMessage) {
+export function encodeMailMessage(message: NewMessage) {
   const { receiver, priority, dedupeKey, privacyClass, taskKind, senderNodeId, ...rest } = message
   const words = { receiver, privacyClass, taskKind, senderNodeId }
   for (const [name, text = ''] of Object.entries(words)) checkBytes(name, text, LIMITS.mailFieldBytesMax)
@@ -31,7 +31,7 @@ export function mailOf(message: NewMessage) {
 }
 
 /** @param claim the current claim on the message, if any. */
-export function storedMessage(
+export function decodeMailMessage(
   message: MailMessage,
   claim: { readonly nodeId: string; readonly untilUnixMs: UnixMs } | undefined,
 ): StoredMessage {

@@ -5,13 +5,13 @@ import { CodedError, type LeaseId, LIMITS, leaseIdFromText } from '../../../base
 const UNUSED_ID = Number.MAX_SAFE_INTEGER
 
 /** @throws CodedError `claimer.unknown` */
-export function claimerNamed(claimer: string): string {
+export function parseClaimerName(claimer: string): string {
   if (Buffer.byteLength(claimer) > LIMITS.legacyNodeIdBytesMax)
     throw new CodedError('claimer.unknown', { claimer })
   return claimer
 }
 
-export function leaseIdOf(text: string): LeaseId {
+export function parseLegacyLeaseId(text: string): LeaseId {
   try {
     return leaseIdFromText(text)
   } catch {
@@ -20,7 +20,7 @@ export function leaseIdOf(text: string): LeaseId {
 }
 
 /** The legacy API has 64-bit ids, but no stored message has an id beyond JavaScript's safe integers. */
-export function addressOf(
+export function parseMessageAddress(
   receiver: string,
   id: number,
 ): { readonly receiver: string; readonly messageId: number } {

@@ -18,7 +18,7 @@ export interface AgentCall {
 }
 
 /** A copy of `cli` that has another current folder, and collects its messages instead of printing them. */
-export function cliIn(cli: Cli, cwd: string, deps = cli.deps, notes: string[] = []): Cli {
+export function createCapturingCli(cli: Cli, cwd: string, deps = cli.deps, notes: string[] = []): Cli {
   const write = async (data: string | Uint8Array): Promise<void> => {
     notes.push(`${data}`.replace(/^populi: /, '').trim())
   }
@@ -52,7 +52,7 @@ export function unlessAborted<Result>(
 }
 
 /** Runs `work` with a signal that aborts when the call is cancelled, or `afterMs` after the call began. */
-export async function within<Result>(
+export async function withCallTimeout<Result>(
   { signal, begunMs }: Pick<AgentCall, 'signal' | 'begunMs'>,
   afterMs: number,
   work: (signal: AbortSignal) => Promise<Result>,

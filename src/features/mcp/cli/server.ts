@@ -9,14 +9,20 @@ import {
 } from '@modelcontextprotocol/server'
 import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/stdio'
 import { CodedError, commandLine, LIMITS, toCodedError } from '../../../base/index.ts'
-import { type Cli, type CliDeps, chosenMesh, type MeshOptions } from '../../../cli/index.ts'
+import { type Cli, type CliDeps, type MeshOptions, resolveMeshOptions } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
-import { agentName } from '../../../node/control/index.ts'
-import { schemaOf } from '../core/arguments.ts'
+import { sanitizeAgentName } from '../../../node/control/index.ts'
+import { buildToolJsonSchema } from '../core/arguments.ts'
 import { withToolNames } from '../core/hints.ts'
-import { cut } from '../core/results.ts'
+import { truncateAgentText } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
-import { type AgentCall, cliIn, refuseOldNode, unlessAborted, within } from './agent-call.ts'
+import {
+  type AgentCall,
+  createCapturingCli,
+  refuseOldNode,
+  unlessAborted,
+  withCallTimeout,
+} from './agent-call.ts'
 import { buildTools, type Tool } from './tools.ts'
 
 const INSTRUCTIONS =
@@ -40,7 +46,10 @@ export async function serve(cli: Cli, mesh: MeshOptions, rights: AgentRights): P
   serveStdio(() => serverOf(cli, rights, calls), {
     transport: new Transport(input, output, { maxBufferSize: LIMITS.agentMessageBytesMax }),
     onerror: ({ name, message }) => {
-      const text = name === 'ZodError' ? 'a line of the input is not JSON-RPC, and is ignored' : cut(message)
+      const text =
+        name === 'ZodError'
+          ? 'a line of the input is not JSON-RPC, and is ignored'
+          : truncateAgentText(message)
       cli.say(`populi: ${printable(text)}\n`).catch(() => undefined)
     },
   })
@@ -64,7 +73,7 @@ function serverOf({ deps: { version }, taskOptions }: Cli, rights: AgentRights, 
         // Since the protocol version of July 2026, a client names itself in each request instead of once.
         const envelope: Given = mcpReq.envelope ?? {}
         const client = Object(envelope[CLIENT_INFO_META_KEY] ?? server.server.getClientVersion())
-        return calls.answer(tool, given, agentName(String(client.name ?? '')), mcpReq.signal)
+        return calls.answer(tool, given, sanitizeAgentName(String(client.name ?? '')), mcpReq.signal)
       },
     )
   }
@@ -73,7 +82,7 @@ function serverOf({ deps: { version }, taskOptions }: Cli, rights: AgentRights, 
 
 /** The tool checks its arguments itself, so that its errors say what it accepts. */
 function listed({ input }: Tool): StandardSchemaWithJSON<Given> {
-  const schema = () => schemaOf(input)
+  const schema = () => buildToolJsonSchema(input)
   const validate = (value: unknown) => ({ value: value as Given })
   return {
     '~standard': { version: 1, vendor: 'populi', validate, jsonSchema: { input: schema, output: schema } },
@@ -102,11 +111,11 @@ class ToolCalls {
   async answer(tool: Tool, given: Given, agent: string, signal: AbortSignal): Promise<CallToolResult> {
     const { deps } = this.cli
     const connect: CliDeps['connect'] = (dataDir, calls) => deps.connect(dataDir, calls, undefined, agent)
-    const cli = cliIn(this.cli, this.rights.root, { ...deps, connect })
+    const cli = createCapturingCli(this.cli, this.rights.root, { ...deps, connect })
     const call = { cli, agent, signal, rights: this.rights, begunMs: performance.now(), inTurn: this.inTurn }
     try {
-      Object.assign(cli, chosenMesh(this.mesh, cli.io))
-      const result = await within(call, LIMITS.agentCallMsMax, () => this.start(tool, call, given))
+      Object.assign(cli, resolveMeshOptions(this.mesh, cli.io))
+      const result = await withCallTimeout(call, LIMITS.agentCallMsMax, () => this.start(tool, call, given))
       if (result === undefined)
         throw new CodedError('agent.timeout', { seconds: LIMITS.agentCallMsMax / 1000 })
       return { content: [{ type: 'text', text: JSON.stringify(result) }] }
@@ -135,5 +144,5 @@ class ToolCalls {
 function sentenceFor(error: CodedError, { dataDir, meshWords }: Cli): string {
   const [message, hint] = [withToolNames(error.message), withToolNames(error.hint)]
   const needsMesh = dataDir !== '' && meshWords.length > 0 && /`populi (?!mcp)/.test(hint)
-  return `${cut(message)}; ${cut(hint)}${needsMesh ? ` (add \`${commandLine(meshWords)}\`)` : ''}.`
+  return `${truncateAgentText(message)}; ${truncateAgentText(hint)}${needsMesh ? ` (add \`${commandLine(meshWords)}\`)` : ''}.`
 }

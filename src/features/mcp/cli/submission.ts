@@ -7,22 +7,22 @@ import type { z } from 'zod'
 import { CodedError, LIMITS, type TaskId } from '../../../base/index.ts'
 import {
   addTaskFlags,
+  applyProjectOptions,
   buildRequest,
   type Cli,
   homeOf,
   type TaskFlags,
-  withProject,
 } from '../../../cli/index.ts'
-import { formatUpload, sentWarnings } from '../../../cli/render/index.ts'
+import { formatUpload, formatUploadWarnings } from '../../../cli/render/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
 import { flag, number, shellLine, text, texts } from '../core/arguments.ts'
 import { withToolNames } from '../core/hints.ts'
-import { cut } from '../core/results.ts'
-import { gpusOf, isInside, isOfAgent, machineFor, sessionOf } from '../core/rights.ts'
-import { type AgentCall, cliIn } from './agent-call.ts'
+import { truncateAgentText } from '../core/results.ts'
+import { gpusOf, isAgentTask, isInside, resolveAllowedMachine, sessionOf } from '../core/rights.ts'
+import { type AgentCall, createCapturingCli } from './agent-call.ts'
 
-export const WORK = {
+export const TASK_TOOL_ARGUMENTS = {
   command: shellLine.describe(
     'a command line for /bin/sh; it gets no standard input, and without `files` it starts in the home folder of its machine',
   ),
@@ -33,7 +33,7 @@ export const WORK = {
     ),
   folder: text.optional().describe('the folder for `files`, inside the project; default: the project'),
 }
-type Work = z.output<z.ZodObject<typeof WORK>> & { readonly timeout?: string }
+type Work = z.output<z.ZodObject<typeof TASK_TOOL_ARGUMENTS>> & { readonly timeout?: string }
 
 /** The additional arguments of `run` and `submit`, derived from the task options. */
 export const buildToolArguments = (table: readonly TaskOption[]): z.ZodRawShape =>
@@ -46,7 +46,10 @@ export const buildToolArguments = (table: readonly TaskOption[]): z.ZodRawShape 
   )
 
 /** @returns the task, and what the agent should know about it. @throws CodedError */
-export async function submit(call: AgentCall, work: Work): Promise<{ id: TaskId; notes: readonly string[] }> {
+export async function submitAgentTask(
+  call: AgentCall,
+  work: Work,
+): Promise<{ id: TaskId; notes: readonly string[] }> {
   const notes: string[] = []
   const request = await requestFor(call, work, notes)
   const { maxGpus: max } = call.rights
@@ -65,8 +68,8 @@ export async function submit(call: AgentCall, work: Work): Promise<{ id: TaskId;
       }))
   const { sent } = task.folder ?? {}
   if (sent !== undefined)
-    notes.push(formatUpload(sent, request.folder?.inside), ...sentWarnings(sent, request))
-  return { id: task.taskId, notes: notes.map((notice) => cut(withToolNames(notice))) }
+    notes.push(formatUpload(sent, request.folder?.inside), ...formatUploadWarnings(sent, request))
+  return { id: task.taskId, notes: notes.map((notice) => truncateAgentText(withToolNames(notice))) }
 }
 
 /** Only for a node of version 0.3, which ignores `sessionGpus`. */
@@ -75,14 +78,14 @@ async function gpusOfAgents({ client }: Cli): Promise<number> {
   for (const { taskId, endedUnixMs, partOf } of await client.tasks()) {
     if (endedUnixMs !== undefined || partOf !== undefined) continue
     const { demand } = await client.task(taskId)
-    if (isOfAgent(demand)) sum += gpusOf(demand)
+    if (isAgentTask(demand)) sum += gpusOf(demand)
   }
   return sum
 }
 
 async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise<RunRequest> {
   const { rights, agent } = call
-  const cli = cliIn(call.cli, startFolder(call, work.folder), undefined, notes)
+  const cli = createCapturingCli(call.cli, startFolder(call, work.folder), undefined, notes)
   const isInSeconds = /^\d+$/.test(work.timeout ?? '')
   const options = await optionsOf(cli, isInSeconds ? { ...work, timeout: `${work.timeout}s` } : work)
   if (cli.project !== undefined) notes.push(cli.project)
@@ -94,7 +97,7 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
   return {
     ...request,
     name,
-    on: machineFor(rights, request.on),
+    on: resolveAllowedMachine(rights, request.on),
     // The fallback would run the command on this machine.
     fallback: rights.on !== undefined && fallback === 'local' ? undefined : fallback,
     demand: { ...request.demand, session: sessionOf(agent) },
@@ -110,7 +113,7 @@ async function optionsOf(cli: Cli, { command: _, files, folder, ...named }: Work
     [value ?? []].flat().map((one) => `--${name.replaceAll('_', '-')}=${one}`),
   )
   command.parseOptions((files ?? folder !== undefined) ? [...words, '--files'] : words)
-  const options = await withProject(cli, command, 'mcp', command.opts<TaskFlags>())
+  const options = await applyProjectOptions(cli, command, 'mcp', command.opts<TaskFlags>())
   if (files !== false) return options
   const { with: _with, keep: _keep, checkpoint: _checkpoint, ...rest } = options
   return { ...rest, files: false, delete: false, followEdits: false, sharedFolder: false }
@@ -141,7 +144,7 @@ function programOf(command: string): string | undefined {
 
 function startFolder(call: AgentCall, folder: string | undefined): string {
   if (folder === undefined) return call.rights.root
-  const path = allowedPath(call, resolve(call.rights.root, folder))
+  const path = resolveAllowedPath(call, resolve(call.rights.root, folder))
   if (existsSync(path) && statSync(path).isDirectory()) return path
   throw new CodedError('input.invalid', {
     field: 'folder',
@@ -160,12 +163,12 @@ function confined(
   envFiles: readonly string[],
 ): RunRequest['folder'] {
   const { path, also, alsoIfThere = [], checkpoint = [], keep = [] } = folder
-  allowedPath(call, path)
+  resolveAllowedPath(call, path)
   for (const named of [also, alsoIfThere, checkpoint].flat()) {
     // These paths become lines of an ignore file, where a backslash or control character could select a different path.
     if (/[\\\p{Cc}]/u.test(named))
       throw new CodedError('input.invalid', { field: 'with', got: named, accepts: 'a path without escapes' })
-    allowedPath(call, join(path, named))
+    resolveAllowedPath(call, join(path, named))
   }
   if (envFiles.length === 0) return folder
   const real = envFiles.map(realPath)
@@ -187,7 +190,7 @@ function confined(
 }
 
 /** @returns the path without symbolic links. @throws CodedError `agent.no_folder`, `agent.outside_folder` */
-export function allowedPath({ cli, rights: { root } }: AgentCall, path: string): string {
+export function resolveAllowedPath({ cli, rights: { root } }: AgentCall, path: string): string {
   // Many clients start their servers in the home folder, where `.ssh` would count as inside.
   if (isInside(root, homeOf(cli.io))) throw new CodedError('agent.no_folder', { root })
   const real = realPath(path)

@@ -1,14 +1,20 @@
 /** Formats a task and its output as tool results. */
 
 import { commandLine, LIMITS, type TaskId } from '../../../base/index.ts'
-import { homeRemarks, homeText, leftText, sentenceOf, staysText } from '../../../cli/render/index.ts'
+import {
+  formatDownloadRemarks,
+  formatDownloadSummary,
+  formatLeftoverProcesses,
+  formatPathsKeptOnWorker,
+  formatReasonSentence,
+} from '../../../cli/render/index.ts'
 import type { LogEvent, TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { shellHints, withToolNames } from '../core/hints.ts'
-import { cut, fitting, pageOf } from '../core/results.ts'
-import { isOfAgent } from '../core/rights.ts'
+import { decodeOutputPage, truncateAgentList, truncateAgentText } from '../core/results.ts'
+import { isAgentTask } from '../core/rights.ts'
 import type { AgentCall } from './agent-call.ts'
 
-export function briefOf(task: TaskView): object {
+export function buildTaskSummary(task: TaskView): object {
   const { taskId, name, state, node, exitCode, signal, error } = task
   return {
     task: taskId,
@@ -17,28 +23,40 @@ export function briefOf(task: TaskView): object {
     machine: node,
     exitCode,
     signal,
-    error: error && cut(withToolNames(error)),
+    error: error && truncateAgentText(withToolNames(error)),
   }
 }
 
 export function commandOf({ argv }: TaskView): string {
   const [program, option, line = ''] = argv
-  return cut(argv.length === 3 && program === 'sh' && option === '-c' ? line : commandLine(argv))
+  return truncateAgentText(
+    argv.length === 3 && program === 'sh' && option === '-c' ? line : commandLine(argv),
+  )
 }
 
 /** Includes a scheduling explanation if the task is waiting or found no machine. */
-export async function reportOf(call: AgentCall, task: TaskDetailView, explains = false): Promise<object> {
-  const files = [homeText(task) ?? [], staysText(task) ?? [], homeRemarks(task)].flat()
-  const left = leftText(task)
+export async function buildTaskReport(
+  call: AgentCall,
+  task: TaskDetailView,
+  explains = false,
+): Promise<object> {
+  const files = [
+    formatDownloadSummary(task) ?? [],
+    formatPathsKeptOnWorker(task) ?? [],
+    formatDownloadRemarks(task),
+  ].flat()
+  const left = formatLeftoverProcesses(task)
   const isUnplaced = task.node === undefined && task.state !== 'cancelled'
   return {
-    ...briefOf(task),
+    ...buildTaskSummary(task),
     ended: task.endedUnixMs !== undefined,
-    files: files.length === 0 ? undefined : cut(withToolNames(files.join('; '))),
+    files: files.length === 0 ? undefined : truncateAgentText(withToolNames(files.join('; '))),
     downloaded: downloadedBy(task),
     warning:
       left &&
-      cut(`what the command had left running was ended; give it to \`submit\` without nohup and &: ${left}`),
+      truncateAgentText(
+        `what the command had left running was ended; give it to \`submit\` without nohup and &: ${left}`,
+      ),
     outputBytes: task.outputBytes,
     ...((explains || isUnplaced) && task.source === undefined && (await explanationOf(call, task))),
   }
@@ -51,7 +69,7 @@ function downloadedBy({ folder, createdUnixMs }: TaskView): readonly string[] | 
   const since = `${new Date(createdUnixMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
   const find = commandLine(['find', folder.path, '-type', 'f', '-newerct', since])
   return [
-    ...fitting(names),
+    ...truncateAgentList(names),
     ...(files > names.length
       ? [`${files - names.length} more, which \`${find}\` lists on your machine`]
       : []),
@@ -63,30 +81,31 @@ async function explanationOf({ cli }: AgentCall, { taskId, node }: TaskView): Pr
   const verdicts = nodes.map(({ node: machine, eligible, reasons, conditions }) => ({
     machine,
     fits: eligible,
-    why: cut([...reasons.map(sentenceOf), ...conditions].join('; ')),
+    why: truncateAgentText([...reasons.map(formatReasonSentence), ...conditions].join('; ')),
   }))
   return {
-    explanation: now && cut(withToolNames(now)),
+    explanation: now && truncateAgentText(withToolNames(now)),
     ahead,
-    machines: node === undefined ? fitting(verdicts) : undefined,
+    machines: node === undefined ? truncateAgentList(verdicts) : undefined,
   }
 }
 
 /** The state of a task, and the end of its output. */
 export async function reportWithOutput(call: AgentCall, id: TaskId): Promise<object> {
   const task = await call.cli.client.task(id)
-  const output = task.outputBytes === 0 ? undefined : await outputOf(call, task, -LIMITS.agentPageBytesMax)
+  const output =
+    task.outputBytes === 0 ? undefined : await readOutputPage(call, task, -LIMITS.agentPageBytesMax)
   const ended = { command: commandOf(task), exitCode: task.exitCode, output: output?.text ?? '' }
   const hints = shellHints({ ...ended, hasFolder: task.folder !== undefined, root: call.rights.root })
-  const hint = (isOfAgent(task.demand) && hints.join('; ')) || undefined
-  return { ...(await reportOf(call, task)), hint, output }
+  const hint = (isAgentTask(task.demand) && hints.join('; ')) || undefined
+  return { ...(await buildTaskReport(call, task)), hint, output }
 }
 
 /** Thrown to end the stream of output. */
 const PAGE_ENDS = Symbol('the page ends')
 
 /** Reads one page of output. A page stops at a gap, so its text is contiguous. @param asked a byte offset; a negative one counts from the end. */
-export async function outputOf(
+export async function readOutputPage(
   call: AgentCall,
   task: TaskDetailView,
   asked: number,
@@ -114,6 +133,6 @@ export async function outputOf(
   }
   // An incomplete character just before a gap will never be completed.
   const isLast = more ? length < bytes.length : endedUnixMs !== undefined
-  const page = pageOf(bytes.subarray(0, length), from + missing, isLast)
+  const page = decodeOutputPage(bytes.subarray(0, length), from + missing, isLast)
   return { ...page, more, missingBytes: missing === 0 ? undefined : missing }
 }

@@ -2,17 +2,23 @@
 
 import type { z } from 'zod'
 import { CodedError, LIMITS, MiB, type TaskId, toCodedError } from '../../../base/index.ts'
-import { sentenceOf } from '../../../cli/render/index.ts'
+import { formatReasonSentence } from '../../../cli/render/index.ts'
 import type { TaskDetailView } from '../../../node/control/index.ts'
 import type { TaskOption } from '../../../node/task-options/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
-import { argumentsOf, number, text } from '../core/arguments.ts'
-import { fitting } from '../core/results.ts'
-import { isOfAgent } from '../core/rights.ts'
-import { type AgentCall, within } from './agent-call.ts'
-import { allowedPath, buildToolArguments, submit, WORK } from './submission.ts'
-import { briefOf, commandOf, outputOf, reportOf, reportWithOutput } from './task-results.ts'
+import { number, parseToolArguments, text } from '../core/arguments.ts'
+import { truncateAgentList } from '../core/results.ts'
+import { isAgentTask } from '../core/rights.ts'
+import { type AgentCall, withCallTimeout } from './agent-call.ts'
+import { buildToolArguments, resolveAllowedPath, submitAgentTask, TASK_TOOL_ARGUMENTS } from './submission.ts'
+import {
+  buildTaskReport,
+  buildTaskSummary,
+  commandOf,
+  readOutputPage,
+  reportWithOutput,
+} from './task-results.ts'
 
 export interface Tool {
   readonly description: string
@@ -26,7 +32,10 @@ const tool = <Shape extends z.ZodRawShape>(
     readonly input: Shape
     run(call: AgentCall, args: z.output<z.ZodObject<Shape>>): Promise<object>
   },
-): Tool => ({ ...declared, run: (call, given) => declared.run(call, argumentsOf(declared.input, given)) })
+): Tool => ({
+  ...declared,
+  run: (call, given) => declared.run(call, parseToolArguments(declared.input, given)),
+})
 
 /** Some clients give up after 30 seconds. */
 const WAIT_SECONDS = 25
@@ -53,7 +62,11 @@ const READING = {
     run: async ({ cli }, { search }) => {
       const page = await cli.clientOf(ANYWHERE_CALLS).searchTasks({ limit: TASKS_LISTED, text: search })
       const newest = page.tasks.toSorted((one, other) => other.createdUnixMs - one.createdUnixMs)
-      return { tasks: fitting(newest.map((one) => ({ ...briefOf(one), command: commandOf(one) }))) }
+      return {
+        tasks: truncateAgentList(
+          newest.map((one) => ({ ...buildTaskSummary(one), command: commandOf(one) })),
+        ),
+      }
     },
   }),
   task: tool({
@@ -64,7 +77,7 @@ const READING = {
       const found = await detailOf(call, args.task)
       const { demand, usage, createdUnixMs } = found
       const facts = { command: commandOf(found), created: new Date(createdUnixMs).toISOString(), usage }
-      return { ...(await reportOf(call, found, true)), ...facts, ofAgent: isOfAgent(demand) }
+      return { ...(await buildTaskReport(call, found, true)), ...facts, ofAgent: isAgentTask(demand) }
     },
   }),
   output: tool({
@@ -79,7 +92,7 @@ const READING = {
     },
     run: async (call, { task: typed, from = 0 }) => {
       const found = await detailOf(call, typed)
-      const output = await outputOf(call, found, Math.trunc(from))
+      const output = await readOutputPage(call, found, Math.trunc(from))
       return { task: found.taskId, state: found.state, outputBytes: found.outputBytes, output }
     },
   }),
@@ -101,9 +114,9 @@ const buildChangingTools = (options: Record<never, never>) => ({
     description:
       'Runs a shell command on a machine of the mesh, and returns its exit code and the end of its output. If `ended` is false, the task goes on: use `wait` or `cancel`, and do not run it again.',
     readOnly: false,
-    input: { ...WORK, ...options, wait_seconds },
+    input: { ...TASK_TOOL_ARGUMENTS, ...options, wait_seconds },
     run: async (call, { wait_seconds: seconds, ...work }) => {
-      const { id, notes } = await submit(call, work)
+      const { id, notes } = await submitAgentTask(call, work)
       return handOver(call, id, async () => {
         await waitFor(call, id, seconds)
         return { ...(await reportWithOutput(call, id)), notes }
@@ -114,11 +127,11 @@ const buildChangingTools = (options: Record<never, never>) => ({
     description:
       'Starts a shell command on a machine of the mesh, and returns the id of its task without waiting. The task goes on after this conversation.',
     readOnly: false,
-    input: { ...WORK, ...options },
+    input: { ...TASK_TOOL_ARGUMENTS, ...options },
     run: async (call, work) => {
-      const { id, notes } = await submit(call, work)
+      const { id, notes } = await submitAgentTask(call, work)
       return handOver(call, id, async () => ({
-        ...(await reportOf(call, await call.cli.client.task(id))),
+        ...(await buildTaskReport(call, await call.cli.client.task(id))),
         notes,
       }))
     },
@@ -129,8 +142,8 @@ const buildChangingTools = (options: Record<never, never>) => ({
     input: { task },
     run: async (call, args) => {
       const { taskId: id } = await ownTask(call, args.task, 'cancel')
-      await within(call, LIMITS.agentWaitMsMax, () => cancel(call, id))
-      return reportOf(call, await call.cli.client.task(id))
+      await withCallTimeout(call, LIMITS.agentWaitMsMax, () => cancel(call, id))
+      return buildTaskReport(call, await call.cli.client.task(id))
     },
   }),
   files: tool({
@@ -143,9 +156,9 @@ const buildChangingTools = (options: Record<never, never>) => ({
       if (folder === undefined) throw new CodedError('task.files_absent', { taskId })
       if (submitter !== undefined)
         throw new CodedError('agent.not_allowed', { what: `download files to ${submitter}` })
-      allowedPath(call, folder.path)
+      resolveAllowedPath(call, folder.path)
       const { folder: fetched } = await call.cli.clientOf(FILES_CALLS).results(taskId, { does: 'get' })
-      return reportOf(call, { ...(await call.cli.client.task(taskId)), folder: fetched })
+      return buildTaskReport(call, { ...(await call.cli.client.task(taskId)), folder: fetched })
     },
   }),
 })
@@ -171,11 +184,16 @@ async function machines({ cli, rights }: AgentCall): Promise<object> {
         memoryMib,
         freeMib,
         state,
-        why: reason && sentenceOf(reason),
+        why: reason && formatReasonSentence(reason),
       }),
     ),
   }))
-  return { machines: fitting(all), project: rights.root, onlyOn: rights.on, maxGpus: rights.maxGpus }
+  return {
+    machines: truncateAgentList(all),
+    project: rights.root,
+    onlyOn: rights.on,
+    maxGpus: rights.maxGpus,
+  }
 }
 
 const detailOf = async ({ cli }: AgentCall, typed: string, ends = false): Promise<TaskDetailView> =>
@@ -184,7 +202,7 @@ const detailOf = async ({ cli }: AgentCall, typed: string, ends = false): Promis
 /** @throws CodedError `agent.not_allowed` */
 async function ownTask(call: AgentCall, typed: string, verb: string): Promise<TaskDetailView> {
   const found = await detailOf(call, typed, verb === 'cancel')
-  if (isOfAgent(found.demand)) return found
+  if (isAgentTask(found.demand)) return found
   throw new CodedError('agent.not_allowed', {
     what: `${verb} task ${found.taskId}, because it is not known as the task of an agent`,
   })
@@ -192,7 +210,7 @@ async function ownTask(call: AgentCall, typed: string, verb: string): Promise<Ta
 
 async function waitFor(call: AgentCall, id: TaskId, seconds = WAIT_SECONDS): Promise<void> {
   const waitMs = Math.min(seconds * 1000, LIMITS.agentWaitMsMax)
-  await within(call, waitMs, (signal) => call.cli.client.wait(id, signal))
+  await withCallTimeout(call, waitMs, (signal) => call.cli.client.wait(id, signal))
 }
 
 async function cancel({ cli }: AgentCall, id: TaskId): Promise<void> {

@@ -43,7 +43,7 @@ export const shellLine = z.preprocess((given) => {
 }, z.string().trim().min(1))
 
 /** Ignores `null` and empty strings, which models send for arguments that they do not need. @throws CodedError `input.invalid` */
-export function argumentsOf<Shape extends z.ZodRawShape>(
+export function parseToolArguments<Shape extends z.ZodRawShape>(
   shape: Shape,
   given: Readonly<Record<string, unknown>>,
 ): z.output<z.ZodObject<Shape>> {
@@ -56,7 +56,7 @@ export function argumentsOf<Shape extends z.ZodRawShape>(
   const parsed = z.object(shape).safeParse(Object.fromEntries(used))
   if (parsed.success) return parsed.data
   const field = String(parsed.error.issues[0]?.path[0])
-  const { type, description } = schemaOf(shape).properties[field] ?? {}
+  const { type, description } = buildToolJsonSchema(shape).properties[field] ?? {}
   const got = given[field] ?? ''
   throw new CodedError('input.invalid', {
     field,
@@ -77,5 +77,5 @@ const objectSchema = z.object({
 })
 
 /** Omits unions, bounds, `$schema` and `additionalProperties`, because any of them makes Gemini reject all tools of a request. */
-export const schemaOf = (shape: z.ZodRawShape): z.output<typeof objectSchema> =>
+export const buildToolJsonSchema = (shape: z.ZodRawShape): z.output<typeof objectSchema> =>
   objectSchema.parse(z.toJSONSchema(z.object(shape)))

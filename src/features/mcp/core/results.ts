@@ -45,7 +45,7 @@ interface Page {
  * @param from the offset of the bytes in the output.
  * @param isLast no output can follow these bytes.
  */
-export function pageOf(bytes: Uint8Array, from: number, isLast: boolean): Page {
+export function decodeOutputPage(bytes: Uint8Array, from: number, isLast: boolean): Page {
   const start = from === 0 ? 0 : brokenStart(bytes)
   const end = bytes.length - (isLast ? 0 : brokenEnd(bytes))
   const decoded = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes.subarray(start, end))
@@ -54,13 +54,13 @@ export function pageOf(bytes: Uint8Array, from: number, isLast: boolean): Page {
   return { text, from: from + start, next: from + end, ...(text.includes('\ufffd') && { binary: true }) }
 }
 
-export const cut = (text: string): string =>
+export const truncateAgentText = (text: string): string =>
   text.length <= LIMITS.agentTextCharsMax
     ? text
     : `${text.slice(0, LIMITS.agentTextCharsMax).toWellFormed()}…`
 
 /** Keeps the entries that fit the size limit, and replaces the rest with a message that gives their number. */
-export function fitting<Entry>(all: readonly Entry[]): readonly (Entry | string)[] {
+export function truncateAgentList<Entry>(all: readonly Entry[]): readonly (Entry | string)[] {
   let chars = 0
   const end = all.findIndex((entry) => {
     chars += JSON.stringify(entry).length

@@ -15,7 +15,7 @@ const SESSION_PREFIX = 'agent:'
 
 export const sessionOf = (agent: string): string => `${SESSION_PREFIX}${agent}`
 
-export const isOfAgent = ({ session = '' }: Demand): boolean => session.startsWith(SESSION_PREFIX)
+export const isAgentTask = ({ session = '' }: Demand): boolean => session.startsWith(SESSION_PREFIX)
 
 export const gpusOf = ({ resources = {} }: Demand = {}): number => resourcesSchema.parse(resources).gpus ?? 0
 
@@ -24,7 +24,7 @@ export const isInside = (folder: string, path: string): boolean =>
   folder === '/' || `${path}/`.startsWith(`${folder}/`)
 
 /** @throws CodedError `agent.machine_not_allowed` */
-export function machineFor({ on }: AgentRights, asked: string | undefined): string | undefined {
+export function resolveAllowedMachine({ on }: AgentRights, asked: string | undefined): string | undefined {
   if (on === undefined) return asked
   const found = asked === undefined ? on[0] : on.find((name) => name.toLowerCase() === asked.toLowerCase())
   if (found !== undefined) return found

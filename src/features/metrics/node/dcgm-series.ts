@@ -5,7 +5,7 @@
 
 import { MiB } from '../../../base/index.ts'
 import type { Device, DriverSample } from '../../../gpu/index.ts'
-import type { Family, Labels, Sample } from '../../../node/index.ts'
+import type { Labels, MetricFamily, Sample } from '../../../node/index.ts'
 
 type ReadyPoll = Extract<DriverSample, { state: 'ready' }>
 type Memory = Device['memory']
@@ -19,7 +19,7 @@ interface Machine {
   readonly lastXidOf: (uuid: string) => number
 }
 
-interface Series extends Pick<Family, 'type' | 'help'> {
+interface Series extends Pick<MetricFamily, 'type' | 'help'> {
   readonly of: (device: Device) => number | undefined
 }
 
@@ -71,7 +71,7 @@ const SERIES: Readonly<Record<string, Series>> = {
 
 /** Memory of a whole device, or of each MIG instance. The three series add up to the total. */
 const MEMORY: Readonly<
-  Record<string, Pick<Family, 'help'> & { readonly of: (memory: Memory) => number | undefined }>
+  Record<string, Pick<MetricFamily, 'help'> & { readonly of: (memory: Memory) => number | undefined }>
 > = {
   FB_USED: {
     help: 'Memory in use, in MiB.',
@@ -87,7 +87,7 @@ const MEMORY: Readonly<
   },
 }
 
-export function dcgmFamilies(sample: ReadyPoll, machine: Machine): readonly Family[] {
+export function dcgmFamilies(sample: ReadyPoll, machine: Machine): readonly MetricFamily[] {
   const devices = sample.devices
     .filter(({ uuid }) => 'value' in uuid)
     .map((device) => ({ device, labels: labelsOf(device, sample, machine) }))

@@ -1,7 +1,7 @@
 /** Metrics about how the mesh uses the GPUs of this machine. */
 
 import { LIMITS, MiB } from '../../../base/index.ts'
-import type { Family, Labels, OfferedGpu } from '../../../node/index.ts'
+import type { Labels, MetricFamily, OfferedGpu } from '../../../node/index.ts'
 
 const STATES = [
   'free',
@@ -19,7 +19,7 @@ const labelsOf = ({ uuid, facts }: OfferedGpu): Labels => ({ UUID: uuid, gpu: St
 export function gpuFamilies(
   gpus: readonly OfferedGpu[],
   tasksOn: (uuid: string) => readonly string[],
-): readonly Family[] {
+): readonly MetricFamily[] {
   return [
     {
       name: 'populi_gpu_free_bytes',

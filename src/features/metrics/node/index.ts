@@ -3,14 +3,14 @@
 import { present } from '../../../base/index.ts'
 import type { MetricsParts } from '../../../http/index.ts'
 import type { MeshNetwork } from '../../../net/index.ts'
-import { credentialsOf, settingsOf } from '../../../node/config/index.ts'
-import { countMembers, type Host, type MeshNode, type Parts, VERSION } from '../../../node/index.ts'
+import { loadFacadeCredentials, settingsOf } from '../../../node/config/index.ts'
+import { countMembers, type FeatureParts, type Host, type MeshNode, VERSION } from '../../../node/index.ts'
 import { legacyFeature } from '../../legacy/index.ts'
 import { METRICS_SETTINGS } from '../spec.ts'
 import { MeshMetrics } from './mesh-metrics.ts'
 import type { MeshStats } from './mesh-series.ts'
 
-export function create(host: Host): Parts {
+export function create(host: Host): FeatureParts {
   const { identity, config, audit, node, network, gpus, hooks, core } = host
   const { rpc, rights, membership, orders, features } = node
   const { metricsDcgm: dcgm, metricsHostLabel: hostLabel } = settingsOf(config, METRICS_SETTINGS)
@@ -32,7 +32,7 @@ export function create(host: Host): Parts {
   const mesh: MetricsParts['mesh'] = {
     useOnce: (...all) => present(host.use(legacyFeature), 'the feature legacy').mesh.useOnce(...all),
   }
-  return { handlers: {}, facade: { metrics: { ...credentialsOf(config), mesh, handler } } }
+  return { handlers: {}, facade: { metrics: { ...loadFacadeCredentials(config), mesh, handler } } }
 }
 
 function statsOf(

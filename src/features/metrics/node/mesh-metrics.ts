@@ -6,17 +6,17 @@
 import { hostname } from 'node:os'
 import { z } from 'zod'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
-import { nameAmong } from '../../../base/values/index.ts'
+import { findMatchingName } from '../../../base/values/index.ts'
 import type { MetricsHandler } from '../../../http/index.ts'
 import type { AdminState, MemberView } from '../../../membership/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
-import { type Family, type Gpus, noSuchNode } from '../../../node/index.ts'
+import { type Gpus, type MetricFamily, noSuchNode } from '../../../node/index.ts'
 import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ADMIN, type Rights } from '../../../node/roles/index.ts'
 import { dcgmFamilies } from './dcgm-series.ts'
 import { gpuFamilies } from './gpu-series.ts'
 import { type MeshStats, meshFamilies, nodeInfo, problemFamilies } from './mesh-series.ts'
-import { textOf } from './text-format.ts'
+import { formatPrometheusText } from './text-format.ts'
 
 const READ_METRICS = peerRequest('metrics.read', {
   roles: ADMIN,
@@ -36,7 +36,7 @@ interface MeshMetricsInit {
   /** Whether the peer's version is too old to serve metrics. */
   readonly isTooOld: (peer: PeerId) => boolean
   readonly stats: () => MeshStats
-  readonly featureFamilies: () => readonly Family[]
+  readonly featureFamilies: () => readonly MetricFamily[]
   readonly problems: () => Promise<readonly BannerView[]>
   readonly gpus: Pick<Gpus, 'facts' | 'tasksOn' | 'lastXids'>
 }
@@ -59,7 +59,7 @@ export class MeshMetrics implements MetricsHandler {
     const { rpc, members, isTooOld } = this.init
     const all = members()
     const names = all.map(({ nodeId }) => nodeId)
-    const meant = nameAmong(name, names)
+    const meant = findMatchingName(name, names)
     const member = all.find(({ nodeId }) => nodeId === meant)
     if (member === undefined) throw noSuchNode(name, names)
     if (member.self) return this.own()
@@ -90,14 +90,14 @@ export class MeshMetrics implements MetricsHandler {
       ...this.init.featureFamilies(),
       ...gpuFamilies(offered, (uuid) => gpus.tasksOn(uuid)),
     ]
-    const text = textOf(families, { node: self.nodeId })
+    const text = formatPrometheusText(families, { node: self.nodeId })
     if (!config.dcgm || sample?.state !== 'ready') return text
     const machine = {
       hostname: this.hostname,
       hostLabel: config.hostLabel,
       lastXidOf: (uuid: string) => gpus.lastXids.of(uuid),
     }
-    return text + textOf(dcgmFamilies(sample, machine))
+    return text + formatPrometheusText(dcgmFamilies(sample, machine))
   }
 }
 
@@ -105,5 +105,5 @@ export class MeshMetrics implements MetricsHandler {
 function metricsOfOldNode({ nodeId, status, record }: MemberView): string {
   if (status !== 'alive' && status !== 'suspect')
     throw new CodedError('net.peer_unreachable', { peer: nodeId })
-  return textOf([nodeInfo({ version: record?.version })], { node: nodeId })
+  return formatPrometheusText([nodeInfo({ version: record?.version })], { node: nodeId })
 }

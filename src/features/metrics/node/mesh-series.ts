@@ -3,12 +3,12 @@
 import type { Traffic } from '../../../net/index.ts'
 import type { BannerView, MemberStatus } from '../../../node/control/index.ts'
 import {
-  byOutcome,
   type EventCounts,
-  type Family,
   type Labels,
+  type MetricFamily,
   type Outcomes,
   type Sample,
+  samplesByOutcome,
 } from '../../../node/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
 
@@ -31,7 +31,12 @@ export interface MeshStats {
 /** The states of a task that has not ended. */
 const TASK_STATES = ['queued', 'placing', 'leasing', 'offered', 'running', 'fallback'] as const
 
-const family = (type: Family['type'], name: string, help: string, ...samples: readonly Sample[]): Family => ({
+const family = (
+  type: MetricFamily['type'],
+  name: string,
+  help: string,
+  ...samples: readonly Sample[]
+): MetricFamily => ({
   name: `populi_${name}`,
   type,
   help,
@@ -42,7 +47,7 @@ const family = (type: Family['type'], name: string, help: string, ...samples: re
 const each = (label: string, values: Readonly<Record<string, number>>): readonly Sample[] =>
   Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }))
 
-export const nodeInfo = (labels: Labels): Family =>
+export const nodeInfo = (labels: Labels): MetricFamily =>
   family(
     'gauge',
     'node_info',
@@ -50,7 +55,7 @@ export const nodeInfo = (labels: Labels): Family =>
     { labels, value: 1 },
   )
 
-export function meshFamilies(stats: MeshStats): readonly Family[] {
+export function meshFamilies(stats: MeshStats): readonly MetricFamily[] {
   const { members, isLeader, running, traffic } = stats
   return [
     family('gauge', 'members', 'Machines of the mesh, as this node sees them.', ...each('status', members)),
@@ -66,7 +71,7 @@ export function meshFamilies(stats: MeshStats): readonly Family[] {
       'counter',
       'control_events_total',
       'Changes in the audit log of this node. `outcome` is `done` or `failed`.',
-      ...byOutcome('action', stats.changes),
+      ...samplesByOutcome('action', stats.changes),
     ),
     family('gauge', 'running', 'Commands that run on this machine, for itself and for others.', {
       value: running,
@@ -86,7 +91,7 @@ export function meshFamilies(stats: MeshStats): readonly Family[] {
   ]
 }
 
-function leaseFamilies({ leases, counts }: MeshStats): readonly Family[] {
+function leaseFamilies({ leases, counts }: MeshStats): readonly MetricFamily[] {
   return [
     family('gauge', 'leases', 'Live leases of the whole mesh. Every admin has the same number.', {
       value: leases,
@@ -103,7 +108,7 @@ function leaseFamilies({ leases, counts }: MeshStats): readonly Family[] {
   ]
 }
 
-function taskFamilies({ tasks, counts, refusedResults }: MeshStats): readonly Family[] {
+function taskFamilies({ tasks, counts, refusedResults }: MeshStats): readonly MetricFamily[] {
   const times = [...counts.taskTimes]
   const timesOf = (what: 'wait' | 'run' | 'cancel'): readonly Sample[] =>
     times.map(([work_type, histograms]) => ({ labels: { work_type }, value: histograms[what] }))
@@ -155,7 +160,7 @@ const trafficSamples = (traffic: MeshStats['traffic'], what: 'messages' | 'bytes
   ])
 
 /** The problems that `populi doctor` and the overview report, for alerts. */
-export function problemFamilies(problems: readonly BannerView[]): readonly Family[] {
+export function problemFamilies(problems: readonly BannerView[]): readonly MetricFamily[] {
   const labelled = problems.map(({ code, node = '', schedule = '' }) => ({ code, machine: node, schedule }))
   return [
     {

@@ -2,13 +2,13 @@
  * Writes metrics in the text format of Prometheus, version 0.0.4 (https://prometheus.io/docs/instrumenting/exposition_formats). A sample
  * without a value is omitted, because any placeholder number would be wrong.
  */
-import { type Family, Histogram, type Labels } from '../../../node/index.ts'
+import { Histogram, type Labels, type MetricFamily } from '../../../node/index.ts'
 
 /** @param common labels of every series. */
-export const textOf = (families: readonly Family[], common: Labels = {}): string =>
+export const formatPrometheusText = (families: readonly MetricFamily[], common: Labels = {}): string =>
   families.map((family) => familyText(family, common)).join('')
 
-function familyText({ name, type, help, samples }: Family, common: Labels): string {
+function familyText({ name, type, help, samples }: MetricFamily, common: Labels): string {
   const lines = samples.flatMap(({ labels, value }) => {
     const all = { ...common, ...labels }
     return value instanceof Histogram ? histogramLines(name, all, value) : numberLine(name, all, value)

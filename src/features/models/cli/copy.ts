@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { CodedError, LIMITS, sizeText, unreachable } from '../../../base/index.ts'
-import { addCommand, type Cli, FilesLine } from '../../../cli/index.ts'
+import { CodedError, formatSize, LIMITS, unreachable } from '../../../base/index.ts'
+import { addCommand, type Cli, TransferProgressLine } from '../../../cli/index.ts'
 import { paintFor, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { type CopyModelNotice, type CopyModelRequest, MODELS_CALLS } from '../spec.ts'
@@ -26,7 +26,7 @@ async function copy(cli: Cli, request: CopyModelRequest): Promise<void> {
       got: request.model,
       accepts: 'a name that `populi models` lists',
     })
-  const line = new FilesLine(cli.io)
+  const line = new TransferProgressLine(cli.io)
   const say = async (text: string, colour: 'green' | 'yellow'): Promise<void> => {
     await line.clear()
     await cli.say(`${paintFor(cli.io, cli.io.stderr)(colour, 'populi:')} ${printable(text)}\n`)
@@ -49,7 +49,7 @@ async function copy(cli: Cli, request: CopyModelRequest): Promise<void> {
       case 'copied': {
         const { model, from, to, bytes, isUnchanged, differs } = notice
         if (isUnchanged) return say(`${to} already has ${model}`, 'green')
-        const sent = bytes === 0 ? `${to} had its weights already` : sizeText(bytes)
+        const sent = bytes === 0 ? `${to} had its weights already` : formatSize(bytes)
         await say(`${model} was copied from ${from} to ${to} (${sent})`, 'green')
         if (differs.length === 0) return
         const parts = differs.join(', ')

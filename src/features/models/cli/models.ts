@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { CodedError, toCodedError } from '../../../base/index.ts'
-import { switchKind, valueFrom } from '../../../base/values/index.ts'
+import { parseValueOrThrow, switchKind } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { MODELS_CALLS } from '../spec.ts'
 import { addCopy } from './copy.ts'
@@ -37,7 +37,7 @@ export function addModels(cli: Cli, program: Command): void {
     summary: 'let your other machines use the models of this one, or end that',
     description: KEPT,
     examples: ['populi models share on'],
-    run: (_, [word]) => change(cli, 'share', valueFrom(switchKind, 'argument', word)),
+    run: (_, [word]) => change(cli, 'share', parseValueOrThrow(switchKind, 'argument', word)),
   }).argument('<on|off>', 'whether the other machines may send requests')
   addCopy(cli, command)
 }

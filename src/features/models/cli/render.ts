@@ -1,4 +1,4 @@
-import { sizeText } from '../../../base/index.ts'
+import { formatSize } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { type Column, printable, renderTable } from '../../../cli/render/index.ts'
 import type { ModelsView, ModelView } from '../spec.ts'
@@ -14,7 +14,7 @@ const COLUMNS: readonly Column<ModelView>[] = [
   {
     title: 'SIZE',
     align: 'right',
-    cell: ({ sizeBytes }) => (sizeBytes === undefined ? undefined : sizeText(sizeBytes)),
+    cell: ({ sizeBytes }) => (sizeBytes === undefined ? undefined : formatSize(sizeBytes)),
   },
   {
     title: 'STATE',

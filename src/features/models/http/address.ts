@@ -3,22 +3,28 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Transform } from 'node:stream'
 import zlib from 'node:zlib'
-import { CodedError, LIMITS, sizeText, toCodedError } from '../../../base/index.ts'
-import { shownText } from '../../../base/values/index.ts'
+import { CodedError, formatSize, LIMITS, toCodedError } from '../../../base/index.ts'
+import { formatValueForError } from '../../../base/values/index.ts'
 import { BodyParts, type CallPath, Cancel, callPathOf, isForMedia, isGet, RequestBudget } from './call.ts'
 import { type CallerRules, checkCaller } from './callers.ts'
 import { boundaryOf } from './form.ts'
 import { Listeners } from './listeners.ts'
-import { type ListedModel, listAt, oneModelAt, openAiEntry, unknownModel } from './lists.ts'
+import {
+  findListHandler,
+  type ListedModel,
+  openAiEntry,
+  parseModelNameFromPath,
+  unknownModel,
+} from './lists.ts'
 import { type Pull, refusePull } from './pull.ts'
-import { type Question, readQuestion } from './question.ts'
+import { type ParsedModelRequest, parseModelRequest } from './question.ts'
 import { Reply } from './reply.ts'
 
 export interface ModelService {
   /** With a name, which may end in `@machine`: only the models that would answer for it. */
   list(model?: string): Promise<readonly ListedModel[]>
   /** Resolves when `reply` is finished. @param cancel fires when the client leaves. */
-  answer(question: Question, reply: Reply, cancel: Cancel): Promise<void>
+  answer(question: ParsedModelRequest, reply: Reply, cancel: Cancel): Promise<void>
 }
 
 interface Exchange {
@@ -83,7 +89,7 @@ export class ModelProxy {
       )
     const answer = method === 'GET' || method === 'HEAD' ? await this.pageAt(path) : undefined
     if (answer === undefined)
-      throw new CodedError('models.no_route', { route: shownText(`${method} ${path}`) })
+      throw new CodedError('models.no_route', { route: formatValueForError(`${method} ${path}`) })
     if (typeof answer === 'string') response.setHeader('content-type', 'text/plain').end(answer)
     else reply.json(200, answer)
   }
@@ -92,9 +98,9 @@ export class ModelProxy {
     // Programs detect ollama by this exact text.
     if (path === '/') return 'Ollama is running'
     if (path === '/health' || path === '/v1/health') return { status: 'ok' }
-    const model = oneModelAt(path)
+    const model = parseModelNameFromPath(path)
     if (model !== undefined) return openAiEntry(await this.one(model))
-    const list = listAt(path)
+    const list = findListHandler(path)
     return list?.(await this.service.list())
   }
 
@@ -108,7 +114,7 @@ export class ModelProxy {
   private async read(
     { request, response, reply }: Exchange,
     path: CallPath,
-    answer: (question: Question, cancel: Cancel) => Promise<void>,
+    answer: (question: ParsedModelRequest, cancel: Cancel) => Promise<void>,
   ): Promise<void> {
     this.budget.take(1, 0)
     const cancel = new Cancel()
@@ -126,7 +132,7 @@ export class ModelProxy {
         this.budget.take(0, more)
         bytes += more
       })
-      const question = await readQuestion(path, isGet(path) ? queryAsBody(request) : body, boundary)
+      const question = await parseModelRequest(path, isGet(path) ? queryAsBody(request) : body, boundary)
       if (question.wantsEvents) comments = setInterval(() => reply.keepWaiting(), COMMENT_EVERY_MS)
       await answer(question, cancel)
     } finally {
@@ -149,7 +155,7 @@ function allowOrigin({ request, response }: Exchange, origin: string): void {
 function checkSize(bytes: number, isForm: boolean): void {
   const bytesMax = isForm ? LIMITS.modelFormBytesMax : LIMITS.modelBodyBytesMax
   if (bytes <= bytesMax) return
-  const sizes = { got: sizeText(bytes), max: sizeText(bytesMax) }
+  const sizes = { got: formatSize(bytes), max: formatSize(bytesMax) }
   throw isForm
     ? new CodedError('models.form_too_large', sizes)
     : new CodedError('limit.exceeded', { what: 'the body of the request', ...sizes })
@@ -194,7 +200,8 @@ function readBody(request: IncomingMessage, admit: (bytes: number) => void): Pro
       }
     }
     request.on('error', refuse)
-    if (decoder === undefined && encoding !== 'identity') return refuse(invalid(shownText(encoding)))
+    if (decoder === undefined && encoding !== 'identity')
+      return refuse(invalid(formatValueForError(encoding)))
     decoder?.on('error', () => refuse(invalid(`a body that is not valid ${encoding}`)))
     source.on('data', take).on('end', () => resolve(parts.take()))
   })

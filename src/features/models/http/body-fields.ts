@@ -18,7 +18,10 @@ const KEY_BYTES_MAX = 128
 const ITEMS_KEPT = 8
 
 /** @throws CodedError `input.invalid`, which never contains the prompt, or `limit.exceeded`. */
-export async function fieldsOf(body: Buffer, names: readonly string[]): Promise<ReadonlyMap<string, Field>> {
+export async function findBodyFields(
+  body: Buffer,
+  names: readonly string[],
+): Promise<ReadonlyMap<string, Field>> {
   const fields = new Map<string, Field>()
   let [start, itemStart] = [0, 0]
   let [name, items]: [string | undefined, Span[]] = [undefined, []]

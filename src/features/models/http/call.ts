@@ -75,9 +75,9 @@ const MEDIA_PATHS = [
 const ROUTES = [...FIRST_PATHS, ...LATER_PATHS, ...MEDIA_PATHS, '/v1/moderations'] as const
 
 /** Asks a node to stop a server that it has started. Used only between nodes: the proxy does not serve it, and no server receives it. */
-export const STOP = '/stop'
+export const STOP_SERVER_PATH = '/stop'
 
-export const CALL_PATHS = [...ROUTES, STOP] as const
+export const CALL_PATHS = [...ROUTES, STOP_SERVER_PATH] as const
 export type CallPath = (typeof CALL_PATHS)[number]
 
 const isIn = (paths: readonly CallPath[], path: string): boolean => paths.some((one) => one === path)
@@ -92,7 +92,7 @@ export function callPathOf(method: string, path: string): CallPath | undefined {
 }
 
 /** The protocol feature that another node needs for this route. */
-export function featureFor(path: CallPath): 'models' | 'model_routes' | 'model_forms' {
+export function requiredFeatureForPath(path: CallPath): 'models' | 'model_routes' | 'model_forms' {
   if (isIn(FIRST_PATHS, path)) return 'models'
   return isIn(LATER_PATHS, path) ? 'model_routes' : 'model_forms'
 }
@@ -105,10 +105,10 @@ export const mayOmitModel = (path: CallPath): boolean =>
 export const isOllamaPath = (path: string): boolean => path.startsWith('/api/')
 
 /** Embeddings need special care: vectors from different models cannot be compared, and a response does not reveal a mix-up. */
-export const makesVectors = (path: CallPath): boolean => /\/(embed|embeddings?|pooling)$/.test(path)
+export const isEmbeddingPath = (path: CallPath): boolean => /\/(embed|embeddings?|pooling)$/.test(path)
 
 /** `/api/show` only reads a file. */
-export const runsModel = (path: CallPath): boolean => path !== '/api/show' && path !== STOP
+export const runsModel = (path: CallPath): boolean => path !== '/api/show' && path !== STOP_SERVER_PATH
 
 /** Normalizes a model name. As in ollama, case is ignored, and `:latest` and the default registry are implied. */
 export const modelKey = (name: string): string =>
@@ -124,7 +124,7 @@ export const piecesOf = (body: Body): readonly Buffer[] => (Buffer.isBuffer(body
 
 export const lengthOf = (body: Body): number => piecesOf(body).reduce((sum, { length }) => sum + length, 0)
 
-export const joined = (body: Body): Buffer => (Buffer.isBuffer(body) ? body : Buffer.concat(body))
+export const joinBodyPieces = (body: Body): Buffer => (Buffer.isBuffer(body) ? body : Buffer.concat(body))
 
 export interface ModelCall {
   readonly path: CallPath

@@ -5,7 +5,7 @@
 import { hash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import { CodedError, isForwarded, isLocalHost } from '../../../base/index.ts'
-import { shownText } from '../../../base/values/index.ts'
+import { formatValueForError } from '../../../base/values/index.ts'
 import { VIA } from './model-server.ts'
 
 export interface CallerRules {
@@ -27,10 +27,10 @@ export function checkCaller(
   const { origin, host = '', via, authorization, 'sec-fetch-site': site = 'none' } = headers
   if (via === VIA) throw new CodedError('models.loop')
   if (origin === undefined ? site !== 'none' : !origins.some((one) => isOrigin(one, origin.toLowerCase())))
-    throw new CodedError('models.website', { origin: shownText(origin ?? 'another site') })
+    throw new CodedError('models.website', { origin: formatValueForError(origin ?? 'another site') })
   // Reverse proxies and Tailscale in userspace deliver the requests of other machines to loopback.
   if (isOnLoopback && isLocalHost(host) && (token === undefined || !isForwarded(headers))) return
-  if (token === undefined) throw new CodedError('models.foreign_host', { host: shownText(host) })
+  if (token === undefined) throw new CodedError('models.foreign_host', { host: formatValueForError(host) })
   const given = authorization?.replace(/^bearer +/i, '') ?? String(headers['x-api-key'] ?? '')
   // A browser's CORS preflight request carries no token.
   if (method !== 'OPTIONS' && !timingSafeEqual(digest(given), digest(token)))

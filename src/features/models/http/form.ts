@@ -2,7 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { CodedError, KiB, LIMITS, MiB } from '../../../base/index.ts'
-import { shownText } from '../../../base/values/index.ts'
+import { formatValueForError } from '../../../base/values/index.ts'
 import type { Span } from './body-fields.ts'
 import type { Body } from './call.ts'
 
@@ -23,7 +23,7 @@ export function boundaryOf(contentType = ''): string | undefined {
   if (BOUNDARY.test(boundary)) return boundary
   throw new CodedError('input.invalid', {
     field: 'content-type',
-    got: shownText(contentType),
+    got: formatValueForError(contentType),
     accepts: 'multipart/form-data with a boundary; an HTTP client writes this header itself for a form',
   })
 }

@@ -13,23 +13,23 @@ export {
   Cancel,
   DISCARD,
   drained,
-  featureFor,
+  isEmbeddingPath,
   isOllamaPath,
-  joined,
+  joinBodyPieces,
   lengthOf,
   type ModelCall,
-  makesVectors,
   modelKey,
   piecesOf,
   RequestBudget,
+  requiredFeatureForPath,
   runsModel,
-  STOP,
+  STOP_SERVER_PATH,
 } from './call.ts'
 export { BOUNDARY } from './form.ts'
 export { type ListedModel, unknownModel } from './lists.ts'
 export { freePort, ModelServer } from './model-server.ts'
-export { bodyFor, type Question, readQuestion } from './question.ts'
+export { type ParsedModelRequest, parseModelRequest, replaceModelInBody } from './question.ts'
 export type { Reply } from './reply.ts'
-export { type Inventory, inventoryOf, type NoInventory, type ServerModel } from './server-kinds.ts'
+export { fetchServerInventory, type Inventory, type NoInventory, type ServerModel } from './server-kinds.ts'
 export { TranslatedAnswer } from './translated-answer.ts'
-export { fileWeights, ollamaWeights } from './weights.ts'
+export { fingerprintOllamaModel, fingerprintWeightsFile } from './weights.ts'

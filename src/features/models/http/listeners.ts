@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { CodedError, LIMITS } from '../../../base/index.ts'
-import { hostAndPort, isLoopback } from '../../../base/values/index.ts'
-import { refuseToShadow } from '../../../os/index.ts'
+import { isLoopback, splitHostPort } from '../../../base/values/index.ts'
+import { refusePortShadowing } from '../../../os/index.ts'
 
 type Handler = (request: IncomingMessage, response: ServerResponse, isOnLoopback: boolean) => void
 
@@ -47,7 +47,7 @@ export class Listeners {
    * @param addresses such as `127.0.0.1:9849`.
    */
   async follow(addresses: readonly string[], hasToken: boolean): Promise<void> {
-    const wanted = addresses.filter((address) => hasToken || isLoopback(hostAndPort(address).host))
+    const wanted = addresses.filter((address) => hasToken || isLoopback(splitHostPort(address).host))
     const changed = [...wanted, ...this.opened.keys()].filter(
       (one) => wanted.includes(one) !== this.addresses.includes(one),
     )
@@ -81,7 +81,7 @@ export class Listeners {
   }
 
   private async open(address: string): Promise<void> {
-    const { host } = hostAndPort(address)
+    const { host } = splitHostPort(address)
     const isCovered = [...this.opened.keys()].some(
       (other) =>
         portOf(other) !== 0 &&
@@ -108,7 +108,7 @@ export class Listeners {
         socket.once('close', () => this.connections.delete(socket))
       })
     server.maxConnections = LIMITS.modelConnectionsMax
-    await refuseToShadow(host, port)
+    await refusePortShadowing(host, port)
     await once(server.listen(port, host), 'listening')
     // A connection that cannot be accepted must not end the node.
     return server.on('error', () => undefined)
@@ -117,15 +117,17 @@ export class Listeners {
   private isListedLoopback({ localAddress = '', localPort }: Socket): boolean {
     return (
       isLoopback(localAddress.replace(/^::ffff:/, '')) &&
-      this.addresses.some((address) => portOf(address) === localPort && isLoopback(hostAndPort(address).host))
+      this.addresses.some(
+        (address) => portOf(address) === localPort && isLoopback(splitHostPort(address).host),
+      )
     )
   }
 }
 
-const portOf = (address: string): number => Number(hostAndPort(address).port)
+const portOf = (address: string): number => Number(splitHostPort(address).port)
 
 /** 2 for the wildcard `::`, which accepts all connections, 1 for the IPv4 wildcard, and 0 for a specific address. */
-const widthOf = (address: string): number => ['0.0.0.0', '::'].indexOf(hostAndPort(address).host) + 1
+const widthOf = (address: string): number => ['0.0.0.0', '::'].indexOf(splitHostPort(address).host) + 1
 
 const refusal = (address: string, why: string): CodedError =>
   new CodedError('models.not_listening', { address, why })

@@ -1,7 +1,7 @@
 /** The routes that the model proxy answers itself, from the models of all machines. */
 import { hash } from 'node:crypto'
 import { CodedError } from '../../../base/index.ts'
-import { factsOf, UNKNOWN_DETAILS } from '../core/ollama/index.ts'
+import { parseModelFacts, UNKNOWN_DETAILS } from '../core/ollama/index.ts'
 import { modelKey } from './call.ts'
 import type { ServerModel } from './server-kinds.ts'
 
@@ -34,13 +34,13 @@ const LISTS: Readonly<Record<string, List>> = {
 }
 
 /** The function that answers `GET path`. llama-server answers `/models` too. */
-export function listAt(asked: string): List | undefined {
+export function findListHandler(asked: string): List | undefined {
   const path = asked === '/models' ? '/v1/models' : asked
   return Object.hasOwn(LISTS, path) ? LISTS[path] : undefined
 }
 
 /** The name in `/v1/models/NAME`. */
-export const oneModelAt = (path: string): string | undefined =>
+export const parseModelNameFromPath = (path: string): string | undefined =>
   path.startsWith(ONE_MODEL)
     ? process.getBuiltinModule('node:querystring').unescape(path.slice(ONE_MODEL.length))
     : undefined
@@ -89,7 +89,7 @@ function runningEntry(model: ListedModel): object {
   if (isFromOllama(model)) return { ...running, name, model: name }
   return {
     ...tagsEntry(model),
-    context_length: factsOf(entry, undefined).contextTokens,
+    context_length: parseModelFacts(entry, undefined).contextTokens,
     // The server reports neither VRAM use nor expiry. `ollama ps` shows these placeholders as "Unknown" and "Forever".
     size_vram: fitsGpu === true ? Math.round(sizeBytes) + 1 : 0,
     expires_at: '2200-01-01T00:00:00.000Z',

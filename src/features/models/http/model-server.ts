@@ -3,14 +3,14 @@ import { once } from 'node:events'
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { CodedError, LIMITS } from '../../../base/index.ts'
-import { hostAndPort } from '../../../base/values/index.ts'
+import { splitHostPort } from '../../../base/values/index.ts'
 import { JsonOutline, valueAt } from './body-fields.ts'
 import {
   type AnswerSink,
   type Body,
   Cancel,
   isGet,
-  joined,
+  joinBodyPieces,
   lengthOf,
   type ModelCall,
   piecesOf,
@@ -51,7 +51,10 @@ export class ModelServer {
 
   constructor(address: string) {
     this.address = address
-    this.target = { ...hostAndPort(address), agent: new http.Agent({ keepAlive: true, timeout: UNUSED_MS }) }
+    this.target = {
+      ...splitHostPort(address),
+      agent: new http.Agent({ keepAlive: true, timeout: UNUSED_MS }),
+    }
   }
 
   /** The local ports of the connections of this client. */
@@ -68,7 +71,7 @@ export class ModelServer {
    */
   async ask(call: ModelCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
     if (isGet(call.path))
-      return this.exchange({ path: `${call.path}?model=${modelIn(joined(call.body))}` }, sink, cancel)
+      return this.exchange({ path: `${call.path}?model=${modelIn(joinBodyPieces(call.body))}` }, sink, cancel)
     if (!this.checksHealth) return this.exchange(call, sink, cancel)
     const attempt = new Cancel()
     cancel.during((reason) => attempt.fire(reason))

@@ -3,11 +3,11 @@ import type { ServerResponse } from 'node:http'
 import { CodedError } from '../../../base/index.ts'
 import type { Cancel } from './call.ts'
 import type { ListedModel } from './lists.ts'
-import type { Question } from './question.ts'
+import type { ParsedModelRequest } from './question.ts'
 import type { Reply } from './reply.ts'
 
 interface PullRequest {
-  readonly question: Question
+  readonly question: ParsedModelRequest
   readonly reply: Reply
   readonly response: ServerResponse
   readonly cancel: Cancel

@@ -1,12 +1,12 @@
 /** Extracts from a request the fields needed to choose a server. The body is forwarded unchanged. */
 import { crc32 } from 'node:zlib'
 import { CodedError, LIMITS } from '../../../base/index.ts'
-import { shownText } from '../../../base/values/index.ts'
-import { type Field, fieldsOf, type Span, valueAt } from './body-fields.ts'
+import { formatValueForError } from '../../../base/values/index.ts'
+import { type Field, findBodyFields, type Span, valueAt } from './body-fields.ts'
 import { type Body, type CallPath, isForMedia, isOllamaPath, type ModelCall, mayOmitModel } from './call.ts'
 import { formWithModel, modelSpanIn } from './form.ts'
 
-export interface Question extends ModelCall {
+export interface ParsedModelRequest extends ModelCall {
   readonly body: Buffer
   /** As the client wrote it. `undefined` at routes whose clients know only one model. */
   readonly model: string | undefined
@@ -37,10 +37,14 @@ const BYTE_ORDER_MARK = Buffer.from('\ufeff')
 const OPENING_CHARS = 512
 
 /** @throws CodedError `input.invalid`, which never contains the prompt, or `limit.exceeded`. */
-export async function readQuestion(path: CallPath, sent: Buffer, boundary?: string): Promise<Question> {
+export async function parseModelRequest(
+  path: CallPath,
+  sent: Buffer,
+  boundary?: string,
+): Promise<ParsedModelRequest> {
   if (boundary !== undefined) return readForm(path, sent, boundary)
   const body = BYTE_ORDER_MARK.equals(sent.subarray(0, 3)) ? sent.subarray(3) : sent
-  const fields = await fieldsOf(body, FIELDS)
+  const fields = await findBodyFields(body, FIELDS)
   const read = (name: string): unknown => {
     const field = fields.get(name)
     return field && (valueAt(body, field.span) ?? null)
@@ -73,7 +77,7 @@ export async function readQuestion(path: CallPath, sent: Buffer, boundary?: stri
   }
 }
 
-async function readForm(path: CallPath, body: Buffer, boundary: string): Promise<Question> {
+async function readForm(path: CallPath, body: Buffer, boundary: string): Promise<ParsedModelRequest> {
   const modelSpan = await modelSpanIn(body, boundary)
   const [start, end] = modelSpan ?? [0, 0]
   // A character has at most four bytes, so a name that is cut here is still too long.
@@ -96,7 +100,7 @@ function checkedName(model: unknown, isOptional: boolean): string | undefined {
   if (model && typeof model === 'string' && model.length <= LIMITS.modelNameCharsMax) return model
   throw new CodedError('input.invalid', {
     field: 'model',
-    got: shownText(model || ''),
+    got: formatValueForError(model || ''),
     accepts: 'a name that `populi models` lists',
   })
 }
@@ -119,7 +123,10 @@ const hashOf = (text: unknown): number | undefined =>
   typeof text === 'string' ? crc32(text.slice(0, OPENING_CHARS), text.length) : undefined
 
 /** Replaces the model name in the body. All other bytes are kept, because parsing the JSON could round a 64-bit seed. */
-export function bodyFor({ body, boundary, model, modelSpan }: Question, name: string): Body {
+export function replaceModelInBody(
+  { body, boundary, model, modelSpan }: ParsedModelRequest,
+  name: string,
+): Body {
   if (model === name) return body
   if (boundary !== undefined) return formWithModel(body, boundary, modelSpan, name)
   const inside = body.indexOf('{') + 1

@@ -72,7 +72,7 @@ export type NoInventory = 'stranger' | 'loading' | 'unavailable' | 'needs_key' |
  * server is queried only if its kind is known to tolerate that.
  * @throws CodedError `models.server_failed`
  */
-export async function inventoryOf(
+export async function fetchServerInventory(
   server: ModelServer,
   known?: Inventory['kind'],
   isBusy = false,

@@ -1,10 +1,10 @@
 /** Cuts a server's answer into the parts that a translator takes, and passes the translation on to the client. */
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import {
+  type AnswerTiming,
   type AnswerTranslator,
   BadAnswer,
   errorTextOf,
-  type Moment,
   type Translation,
 } from '../core/ollama/index.ts'
 import { JsonOutline, valueAt } from './body-fields.ts'
@@ -42,7 +42,7 @@ export class TranslatedAnswer implements AnswerSink {
 
   head(status: number, contentType: string): void {
     const { answer } = this.init.translation
-    const now = (): Moment => this.now()
+    const now = (): AnswerTiming => this.now()
     this.status = status
     if (status !== 200) this.splitter = new Whole((body) => this.errorOf(body))
     else if (contentType.startsWith('text/event-stream'))
@@ -105,7 +105,7 @@ export class TranslatedAnswer implements AnswerSink {
     return new CodedError('models.bad_answer', { server: this.init.server, why })
   }
 
-  private now(): Moment {
+  private now(): AnswerTiming {
     return { createdAt: new Date().toISOString(), elapsedMs: performance.now() - this.begin }
   }
 }
@@ -181,7 +181,7 @@ class Items implements Splitter {
   private offset = 0
   private isInItem = false
 
-  constructor(answer: AnswerTranslator, now: () => Moment) {
+  constructor(answer: AnswerTranslator, now: () => AnswerTiming) {
     this.item = new Whole((bytes) => answer.item?.(parsed(bytes)) ?? '')
     this.rest = new Whole((bytes) => answer.part(parsed(bytes), now()))
     this.outline = new JsonOutline((mark, at, depth) => {

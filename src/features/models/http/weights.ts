@@ -15,7 +15,10 @@ const ID_CHARS = 16
 const shown = z.object({ modelfile: z.string(), system: z.string().optional() })
 
 /** Hashes the blob ids of the weights and adapters, and the system prompt. Returns `undefined` if ollama reports no blobs. */
-export async function ollamaWeights(server: ModelServer, model: string): Promise<string | undefined> {
+export async function fingerprintOllamaModel(
+  server: ModelServer,
+  model: string,
+): Promise<string | undefined> {
   const about = shown.safeParse((await server.json('/api/show', { model }).catch(() => undefined))?.json).data
   const blobs = about?.modelfile.match(/(?<=^(FROM|ADAPTER) .*sha256[-:])\w+/gm)
   return blobs
@@ -24,7 +27,7 @@ export async function ollamaWeights(server: ModelServer, model: string): Promise
 }
 
 /** Hashes samples from across the file, because reading all of it takes minutes. Returns `undefined` if it cannot be read. */
-export async function fileWeights(path: string): Promise<string | undefined> {
+export async function fingerprintWeightsFile(path: string): Promise<string | undefined> {
   const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(() => undefined)
   if (file === undefined) return undefined
   try {

@@ -8,7 +8,7 @@
 import type { Duplex } from 'node:stream'
 import { CodedError, KiB, MiB } from '../../../base/index.ts'
 import { frameHeader, frameSplitter } from '../../../node/index.ts'
-import { ignoreFailures } from '../../../node/peers/index.ts'
+import { ignoreStreamErrors } from '../../../node/peers/index.ts'
 import { type Body, drained, piecesOf } from '../http/index.ts'
 
 const KINDS = ['call', 'head', 'data', 'end', 'error', 'alive'] as const
@@ -19,7 +19,7 @@ const CONTENT_BYTES_MAX = 64 * KiB
 const UPLOAD_SLICE_BYTES = MiB
 const NOTHING: Buffer = Buffer.alloc(0)
 
-export const unexpected = (kind: string): CodedError =>
+export const unexpectedFrameError = (kind: string): CodedError =>
   new CodedError('wire.unknown_type', { what: 'frame of a request for a model', got: kind })
 
 export class CallStream {
@@ -30,11 +30,11 @@ export class CallStream {
   private readonly unsent: Uint8Array[] = []
 
   constructor(stream: Duplex) {
-    this.stream = ignoreFailures(stream)
+    this.stream = ignoreStreamErrors(stream)
     stream.on('close', () => this.onClose()).on('end', () => stream.destroy())
     const split = frameSplitter((code, length) => {
       const kind = KINDS[code]
-      if (kind === undefined || length > CONTENT_BYTES_MAX) throw unexpected(String(kind))
+      if (kind === undefined || length > CONTENT_BYTES_MAX) throw unexpectedFrameError(String(kind))
       return kind
     })
     stream.on('data', (chunk: Buffer) => {

@@ -4,37 +4,37 @@ import { LIMITS, REASONS, type Reason } from '../../../base/index.ts'
 import { knownReason, policyOf } from '../../../node/index.ts'
 import {
   type Candidate,
+  canAnswerSoon,
+  compareModelVariants,
   type ModelCandidate,
   type ModelVerdict,
-  mayAnswer,
+  pickReferenceServer,
   rankModels,
-  referenceOf,
-  samenessOf,
   type VariantFacts,
 } from '../../../placement/index.ts'
 import {
   type CallPath,
-  featureFor,
+  isEmbeddingPath,
   isOllamaPath,
   type ListedModel,
-  makesVectors,
   modelKey,
-  type Question,
+  type ParsedModelRequest,
+  requiredFeatureForPath,
   runsModel,
 } from '../http/index.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsContext } from './context.ts'
-import type { Offer } from './messages.ts'
+import type { ModelOffer } from './messages.ts'
 import type { OwnModels } from './own-models.ts'
 import { PeerOffers } from './peer-offers.ts'
 
-export interface Place extends ModelCandidate {
+export interface ModelLocation extends ModelCandidate {
   /** Names the model, its server and its machine. */
   readonly key: string
   readonly node: Candidate
-  readonly offer: Offer
+  readonly offer: ModelOffer
 }
-export type Verdict = ModelVerdict<Place>
+export type Verdict = ModelVerdict<ModelLocation>
 
 /** For this long after a failure, a server is asked last. */
 const FAILED_MS = 30_000
@@ -68,11 +68,11 @@ export class Catalogue {
   }
 
   /** The servers for a request, the best one first. Without a model: all models of all servers. */
-  rank(asked: Partial<Question>, nodes = this.context.nodes()): readonly Verdict[] {
+  rank(asked: Partial<ParsedModelRequest>, nodes = this.context.nodes()): readonly Verdict[] {
     const { key, on } =
       asked.model === undefined ? { key: undefined, on: undefined } : wishOf(asked.model, nodes)
     const wishes = this.aliases.get(key ?? '')?.map((name) => wishOf(name, nodes)) ?? [{ key, on }]
-    const isForVectors = asked.path !== undefined && makesVectors(asked.path)
+    const isForVectors = asked.path !== undefined && isEmbeddingPath(asked.path)
     const wished = wishes.flatMap((wish, preference) => {
       const named = on ?? wish.on
       const isWanted = (name: string): boolean => wish.key === undefined || modelKey(name) === wish.key
@@ -95,7 +95,7 @@ export class Catalogue {
   /** The candidates for a request that names no model: the distinct models of all servers except ollama and LM Studio. */
   soleModels(): readonly string[] {
     const all = this.rank({})
-      .filter(mayAnswer)
+      .filter(canAnswerSoon)
       .map(({ candidate }) => candidate.offer)
       .filter(({ ollamaVersion, kind }) => ollamaVersion === undefined && kind !== 'LM Studio')
     // Aliases of one model have the same weights.
@@ -117,14 +117,14 @@ export class Catalogue {
     const places = verdicts.map(({ candidate }) => candidate)
     return [...Map.groupBy(places, ({ offer }) => modelKey(offer.name))].flatMap(([name, holders]) => {
       const others = holders.filter(({ isOtherVariant }) => isOtherVariant).map(({ node }) => node.nodeId)
-      const usual = referenceOf(holders.filter(({ isOtherVariant }) => !isOtherVariant))?.node.nodeId
+      const usual = pickReferenceServer(holders.filter(({ isOtherVariant }) => !isOtherVariant))?.node.nodeId
       if (others.length === 0) return []
       return `${name} is another model on ${others.join(' and ')} than on ${usual}. That of ${usual} answers; the other one only while it cannot, and never for embeddings. To choose, ask for ${name}@${others[0]}`
     })
   }
 
   /** Remembers which server produced a response, so that a later request can continue it there. */
-  answered({ key }: Place, responseId: string): void {
+  answered({ key }: ModelLocation, responseId: string): void {
     remember(this.responses, responseId, key)
   }
 
@@ -135,7 +135,7 @@ export class Catalogue {
       node.surface === 'cloud' ? [`${offer.name}@${node.nodeId}`] : [],
     )
     const listed = (verdicts: readonly Verdict[], name?: string): readonly ListedModel[] =>
-      verdicts.filter(mayAnswer).map(({ candidate: { node, offer } }) => ({
+      verdicts.filter(canAnswerSoon).map(({ candidate: { node, offer } }) => ({
         ...offer,
         name: name ?? offer.name,
         node: node.nodeId,
@@ -152,15 +152,15 @@ export class Catalogue {
 
   /** Whether the version of a node has this route. */
   knowsRoute({ self, peer }: Candidate, path: CallPath): boolean {
-    return self || this.context.knows(peer, featureFor(path))
+    return self || this.context.knows(peer, requiredFeatureForPath(path))
   }
 
-  began({ key }: Place, { conversation }: Question): void {
+  began({ key }: ModelLocation, { conversation }: ParsedModelRequest): void {
     this.open.set(key, (this.open.get(key) ?? 0) + 1)
     if (conversation !== undefined) remember(this.conversations, conversation, key)
   }
 
-  ended({ key }: Place, hasFailed: boolean): void {
+  ended({ key }: ModelLocation, hasFailed: boolean): void {
     const left = (this.open.get(key) ?? 1) - 1
     if (left === 0) this.open.delete(key)
     else this.open.set(key, left)
@@ -170,10 +170,10 @@ export class Catalogue {
 
   private placeOf(
     node: Candidate,
-    offer: Offer,
-    { path, conversation }: Partial<Question>,
-    { preference, isNamed }: Pick<Place, 'preference' | 'isNamed'>,
-  ): Place {
+    offer: ModelOffer,
+    { path, conversation }: Partial<ParsedModelRequest>,
+    { preference, isNamed }: Pick<ModelLocation, 'preference' | 'isNamed'>,
+  ): ModelLocation {
     const key = `${node.nodeId} ${offer.server} ${offer.name}`
     const { fitsGpu, isLastResort, loadMs, othersRequests } = offer
     const objection =
@@ -199,37 +199,39 @@ export class Catalogue {
   }
 }
 
-const isServerObjection = ({ objection }: Offer): boolean =>
+const isServerObjection = ({ objection }: ModelOffer): boolean =>
   objection?.reason.startsWith('model_server_') === true
 
 /** Ignores the size of a server that the node starts, which is its configured memory and not the size of the model. */
-const factsOf = ({ offer }: Place): VariantFacts => ({
+const factsOf = ({ offer }: ModelLocation): VariantFacts => ({
   weights: offer.weights,
   sizeBytes: offer.entry === undefined && offer.kind !== 'LM Studio' ? undefined : offer.sizeBytes,
 })
 
 /** Compares each server's model with the reference model of the same name, and passes the result to `judge`. */
 function compared(
-  places: readonly Place[],
-  judge: (place: Place, sameness: ReturnType<typeof samenessOf>) => Place,
-): readonly Place[] {
+  places: readonly ModelLocation[],
+  judge: (place: ModelLocation, sameness: ReturnType<typeof compareModelVariants>) => ModelLocation,
+): readonly ModelLocation[] {
   if (places.length < 2) return places
   return [...Map.groupBy(places, ({ offer }) => modelKey(offer.name)).values()].flatMap((holders) => {
     // A rented machine is used only when named, so it cannot otherwise be the reference.
-    const reference = referenceOf(holders.filter(({ node, isNamed }) => isNamed || node.surface !== 'cloud'))
+    const reference = pickReferenceServer(
+      holders.filter(({ node, isNamed }) => isNamed || node.surface !== 'cloud'),
+    )
     return holders.map((place) =>
       reference === undefined || place === reference
         ? place
-        : judge(place, samenessOf(factsOf(reference), factsOf(place))),
+        : judge(place, compareModelVariants(factsOf(reference), factsOf(place))),
     )
   })
 }
 
-const withVariants = (places: readonly Place[]): readonly Place[] =>
+const withVariants = (places: readonly ModelLocation[]): readonly ModelLocation[] =>
   compared(places, (place, sameness) => ({ ...place, isOtherVariant: sameness === 'different' }))
 
 /** Embeddings are spread only over models that are known to be the same. */
-const forVectors = (places: readonly Place[]): readonly Place[] =>
+const forVectors = (places: readonly ModelLocation[]): readonly ModelLocation[] =>
   compared(places, (place, sameness) => ({
     ...place,
     isOtherVariant: sameness !== 'same',
@@ -237,17 +239,17 @@ const forVectors = (places: readonly Place[]): readonly Place[] =>
   }))
 
 /** Excludes an alias's later models from embeddings if they are known to differ from its first model. */
-function likeTheFirst(places: readonly Place[]): readonly Place[] {
+function likeTheFirst(places: readonly ModelLocation[]): readonly ModelLocation[] {
   const first = places.find(({ isOtherVariant }) => !isOtherVariant)
   return places.map((place) =>
-    first !== undefined && samenessOf(factsOf(first), factsOf(place)) === 'different'
+    first !== undefined && compareModelVariants(factsOf(first), factsOf(place)) === 'different'
       ? { ...place, objection: 'model_differs' }
       : place,
   )
 }
 
 /** Uses only ollama servers if there are any, so that stored vectors still match when another server offers the same model name. */
-function ollamasIfAny(places: readonly Place[]): readonly Place[] {
+function ollamasIfAny(places: readonly ModelLocation[]): readonly ModelLocation[] {
   const ollamas = places.filter(({ offer }) => offer.ollamaVersion !== undefined)
   return ollamas.length > 0 ? ollamas : places
 }
@@ -280,7 +282,10 @@ const REQUEST_SENTENCES: Partial<Record<Reason, string>> = {
 }
 
 /** A human-readable reason why a server cannot be used. */
-export function whyNot({ candidate: { offer, node }, objections }: Verdict): string | undefined {
+export function formatServerObjections({
+  candidate: { offer, node },
+  objections,
+}: Verdict): string | undefined {
   if (objections.join() === 'worker_not_woken') return node.sleep?.notice
   const sentenceOf = (reason: Reason): string | undefined =>
     offer.objection !== undefined &&

@@ -6,7 +6,7 @@ import type { ModelsContext } from './context.ts'
 const CHECK_EVERY_MS = 50
 
 /** Resolves when every expected machine has connected, or `SETTLING_MS` has passed. */
-export async function firstContacts(
+export async function waitForFirstContacts(
   { scheduler, nodes }: Pick<ModelsContext, 'scheduler' | 'nodes'>,
   startedAt: number,
 ): Promise<void> {

@@ -1,25 +1,25 @@
 /** A port of this machine at which the owner may run a model server, and what was found there at the last poll. */
 
 import { toCodedError } from '../../../base/index.ts'
-import { hostAndPort } from '../../../base/values/index.ts'
+import { splitHostPort } from '../../../base/values/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
 import {
   ancestryOf,
+  canSeeSocketsOf,
   clientPortsOf,
+  findSocketPid,
   hasSocket,
-  isInSight,
   listeningPorts,
   pathSeenBy,
-  pidWith,
 } from '../../../os/index.ts'
 import {
-  fileWeights,
+  fetchServerInventory,
+  fingerprintOllamaModel,
+  fingerprintWeightsFile,
   type Inventory,
-  inventoryOf,
   ModelServer,
   type NoInventory,
-  ollamaWeights,
   type ServerModel,
 } from '../http/index.ts'
 import { type Objection, OwnServer } from './own-server.ts'
@@ -47,7 +47,7 @@ export class FoundServer extends OwnServer {
   /** True until the first poll has finished. Until then, the server may have any model. */
   isUnknown = true
   private readonly client = new ModelServer(this.id)
-  private readonly port = Number(hostAndPort(this.id).port)
+  private readonly port = Number(splitHostPort(this.id).port)
   private readonly processes = new ServerProcesses(this.port)
   /** Kept while the server is stopped or loads, so that an error can name it. */
   private inventory: Inventory | undefined
@@ -168,7 +168,7 @@ export class FoundServer extends OwnServer {
     if (isBusy && wasStranger) return
     this.client.key = this.key
     try {
-      const found = await inventoryOf(this.client, known, isBusy)
+      const found = await fetchServerInventory(this.client, known, isBusy)
       // 503 means loading only for a configured or known server. An unrelated web server on a default port may answer 503 forever.
       this.take(found === 'unavailable' && (this.isNamed || this.inventory !== undefined) ? 'loading' : found)
     } catch (thrown) {
@@ -235,8 +235,8 @@ export class FoundServer extends OwnServer {
 
   private async readWeights({ name, path }: ServerModel): Promise<string | undefined> {
     return path === undefined
-      ? ollamaWeights(this.client, name)
-      : fileWeights(await this.processes.pathOf(path))
+      ? fingerprintOllamaModel(this.client, name)
+      : fingerprintWeightsFile(await this.processes.pathOf(path))
   }
 }
 
@@ -281,14 +281,14 @@ class ServerProcesses {
 
   /** Translates a path that the server reports into one that this node can open. */
   async pathOf(path: string): Promise<string> {
-    const pid = await pidWith(this.inode)
+    const pid = await findSocketPid(this.inode)
     return pid === undefined ? path : pathSeenBy(pid, path)
   }
 
   private descends({ pid, name = '' }: DeviceProcess, kind: string): boolean {
     const { inode } = this
     const ancestry = ancestryOf(pid)
-    if (isInSight(pid)) return inode !== undefined && ancestry.some((one) => hasSocket(one.pid, inode))
+    if (canSeeSocketsOf(pid)) return inode !== undefined && ancestry.some((one) => hasSocket(one.pid, inode))
     return [name, ...ancestry.map((one) => one.name)].some((one) => PROGRAMS[kind]?.test(one) === true)
   }
 }

@@ -6,16 +6,16 @@
 import { REASONS, type Reason, type Resources } from '../../../base/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
 import {
+  classifyGpuProcesses,
+  exceedsDesktopMemory,
+  FOREIGN_USE_COOLDOWN_MS,
+  formatGpuProcess,
   type Gpu,
   type GpuUser,
-  isLarge,
   type ModelUse,
-  nameOf,
   processesOn,
-  QUIET_FOR_MS,
   type StopTimer,
   sleep,
-  usersOf,
 } from '../../../node/index.ts'
 import { deviceObjections } from '../../../placement/index.ts'
 import type { ServerModel } from '../http/index.ts'
@@ -64,7 +64,7 @@ export class GpuSharing implements ModelUse {
   holderOf(gpu: Gpu): string | undefined {
     for (const server of this.servers.filter(({ canUnload }) => canUnload)) {
       const process = this.processOf(server, gpu)
-      if (process !== undefined) return nameOf(process)
+      if (process !== undefined) return formatGpuProcess(process)
       // The driver does not show yet which GPU the server will take.
       if (server.isLoading) return server.kind
     }
@@ -244,7 +244,7 @@ export class GpuSharing implements ModelUse {
       (process) =>
         server.owns(process) &&
         !this.owner.isTask(gpu, process) &&
-        (server.hasModel || isLarge(process, gpuDesktopMib)),
+        (server.hasModel || exceedsDesktopMemory(process, gpuDesktopMib)),
     )
   }
 
@@ -282,16 +282,17 @@ class OwnerUse {
     const at = scheduler.now()
     for (const gpu of gpus.inventory)
       for (const { process, kind, draws } of this.usersOn(gpu))
-        if (kind === 'owner' && isLarge(process, config.gpuDesktopMib))
+        if (kind === 'owner' && exceedsDesktopMemory(process, config.gpuDesktopMib))
           this.sightings.set(`${gpu.uuid} ${process.pid}`, { uuid: gpu.uuid, process, draws, at })
     for (const [key, sighting] of this.sightings)
-      if (at - sighting.at >= QUIET_FOR_MS) this.sightings.delete(key)
+      if (at - sighting.at >= FOREIGN_USE_COOLDOWN_MS) this.sightings.delete(key)
   }
 
   /** Such as `4242 blender`. */
   programOn(gpu: Gpu, { onlyDrawing = false } = {}): string | undefined {
     for (const { uuid, process, draws } of this.sightings.values())
-      if (uuid === gpu.uuid && (draws || !onlyDrawing) && !this.isServer(process)) return nameOf(process)
+      if (uuid === gpu.uuid && (draws || !onlyDrawing) && !this.isServer(process))
+        return formatGpuProcess(process)
     return undefined
   }
 
@@ -303,7 +304,7 @@ class OwnerUse {
     const { ownerOf, config } = this.context
     const users =
       this.users.get(gpu) ??
-      usersOf(gpu, {
+      classifyGpuProcesses(gpu, {
         ownerOf,
         desktopMib: config.gpuDesktopMib,
         ignoredPrograms: config.gpuIgnorePrograms,

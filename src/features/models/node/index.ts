@@ -3,13 +3,13 @@
 import { CodedError, type PeerId } from '../../../base/index.ts'
 import { knowsFeature, type NodeRecord } from '../../../membership/index.ts'
 import { settingsOf } from '../../../node/config/index.ts'
-import { type Host, type Parts, peerContextOf } from '../../../node/index.ts'
+import { type FeatureParts, type Host, peerContextOf } from '../../../node/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
 import { MODELS_SETTINGS, type ModelsConfig, modelsConfig } from '../settings.ts'
 import type { MODELS_CALLS } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
 import { createCopies } from './copy/index.ts'
-import { firstContacts } from './first-contacts.ts'
+import { waitForFirstContacts } from './first-contacts.ts'
 import { CLEAR_GPUS } from './messages.ts'
 import { Models } from './models.ts'
 import { startContextOf } from './started/context.ts'
@@ -26,7 +26,7 @@ function possibleConfig(config: Host['config']): ModelsConfig {
   return models
 }
 
-export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
+export function create(host: Host): FeatureParts<typeof MODELS_CALLS, Models> {
   const { dataDir, config, node, gpus, devices, guardian } = host
   const { rpc, rights, membership, queue } = node
   const recordOf = (peer: PeerId): NodeRecord | undefined =>
@@ -42,7 +42,7 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
     ownerOf: (pid) => guardian.ownerOfProcess(pid),
     pollGpus: () => devices.renew(DRIVER_TIMEOUT_MS),
     nodes: () => queue.members(),
-    contacted: () => firstContacts(context, readyAt),
+    contacted: () => waitForFirstContacts(context, readyAt),
     versionAt: (peer) => {
       const record = recordOf(peer)
       return knowsFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined

@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { NO_FIELDS, peerRequest, type StreamKind } from '../../../node/peers/index.ts'
-import { GIVES } from '../../../node/roles/index.ts'
+import { SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 import { BOUNDARY, CALL_PATHS } from '../http/index.ts'
 
 const name = z.string().max(LIMITS.modelNameCharsMax)
@@ -37,11 +37,11 @@ export const offerSchema = z.object({
   /** `METHOD:HASH`. Two hashes of one method are equal for the same weights. */
   weights: name.optional(),
 })
-export type Offer = Readonly<z.output<typeof offerSchema>>
+export type ModelOffer = Readonly<z.output<typeof offerSchema>>
 
 /** With `looks`, the node polls its servers before it answers. */
 export const LIST_MODELS = peerRequest('models.list', {
-  roles: GIVES,
+  roles: SUBMITTING_ROLES,
   input: z.object({ looks: z.boolean() }),
   output: z.object({
     offers: z.array(offerSchema).max(LIMITS.modelsMax).readonly(),
@@ -52,13 +52,17 @@ export const LIST_MODELS = peerRequest('models.list', {
 
 /** Asks a node to unload its models from the GPUs that a waiting task would get. */
 export const CLEAR_GPUS = peerRequest('models.clear', {
-  roles: GIVES,
+  roles: SUBMITTING_ROLES,
   input: z.object({ uuids: z.array(name).max(LIMITS.gpuDevicesMax) }),
   output: NO_FIELDS,
 })
 
 /** Carries requests for the models that the other node shares. */
-export const MODELS_STREAM: StreamKind = { name: 'models', roles: GIVES, header: 'populi-models-v1' }
+export const MODELS_STREAM: StreamKind = {
+  name: 'models',
+  roles: SUBMITTING_ROLES,
+  header: 'populi-models-v1',
+}
 
 export const callFrame = z.object({
   server: name,

@@ -1,7 +1,12 @@
 import { CodedError } from '../../../base/index.ts'
-import { filled, fromFile, offDespite, writeSettings } from '../../../node/config/index.ts'
+import {
+  disableSettingAfterError,
+  readSecretFile,
+  trimToUndefined,
+  writeSettings,
+} from '../../../node/config/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
-import { barred, type StopTimer } from '../../../node/index.ts'
+import { refusalByAdminOrder, type StopTimer } from '../../../node/index.ts'
 import type { Pull } from '../http/pull.ts'
 import { MODELS_SETTINGS, type ModelsConfig } from '../settings.ts'
 import type { ModelsRequest, ModelsView } from '../spec.ts'
@@ -43,7 +48,8 @@ export class Models {
       const owner = context.transport.self
       const mayRunHere =
         user === owner ||
-        (context.config.remote.lends && barred(context, 'models', { user, owner }, false) === undefined)
+        (context.config.remote.lends &&
+          refusalByAdminOrder(context, 'models', { user, owner }, false) === undefined)
       if (mayRunHere) this.running?.own.sharing.clear(uuids)
       return {}
     })
@@ -144,7 +150,7 @@ export class Models {
     } catch (thrown) {
       if (on) throw thrown
       await this.inTurn(async () => this.running && this.change({ ...this.running.config, [field]: false }))
-      throw offDespite(thrown, dataDir, key)
+      throw disableSettingAfterError(thrown, dataDir, key)
     }
     await this.follow(readConfig())
   }
@@ -154,7 +160,8 @@ export class Models {
     if (config.enabled || config.share) {
       // The proxy needs a token to listen beyond loopback.
       const token =
-        filled(process.env['POPULI_MODELS_TOKEN']) ?? fromFile('POPULI_MODELS_TOKEN_FILE', process.env)
+        trimToUndefined(process.env['POPULI_MODELS_TOKEN']) ??
+        readSecretFile('POPULI_MODELS_TOKEN_FILE', process.env)
       const { RunningModels } = await import('./running-models.ts')
       this.running ??= new RunningModels(this.context, config, this.init.pull)
       this.versionAtRest = undefined

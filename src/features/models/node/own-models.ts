@@ -9,22 +9,22 @@ import {
   type ModelCall,
   runsModel,
   type ServerModel,
-  STOP,
+  STOP_SERVER_PATH,
 } from '../http/index.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsContext } from './context.ts'
 import { FoundServer } from './found-server.ts'
 import { GpuSharing } from './gpu-sharing.ts'
-import type { Offer } from './messages.ts'
+import type { ModelOffer } from './messages.ts'
 import type { OwnServer } from './own-server.ts'
 import type { StartContext } from './started/context.ts'
 import { HostedHelper } from './started/hosted-helper.ts'
-import { MemoryTurns } from './started/memory-turns.ts'
+import { ServerMemoryQueue } from './started/memory-turns.ts'
 import { StartedServer } from './started/started-server.ts'
 
-export type AddressedCall = ModelCall & Pick<Offer, 'server' | 'name'>
+export type AddressedCall = ModelCall & Pick<ModelOffer, 'server' | 'name'>
 
-export const USUAL_SERVERS = [11_434, 8080, 9931, 8000, 1234].map((port) => `127.0.0.1:${port}`)
+export const DEFAULT_SERVER_ADDRESSES = [11_434, 8080, 9931, 8000, 1234].map((port) => `127.0.0.1:${port}`)
 /** Scans are rare, because servers log every request. A list or an unknown model triggers one at once. */
 const SCAN_EVERY_MS = 30_000
 /** A server that hangs delays a list by no more than this. */
@@ -38,7 +38,7 @@ export class OwnModels {
   readonly sharing: GpuSharing
   private readonly context: ModelsContext
   private readonly servers: OwnServer[] = []
-  private readonly turns = new MemoryTurns(() => this.context.starts.memory())
+  private readonly turns = new ServerMemoryQueue(() => this.context.starts.memory())
   private readonly stopScans: StopTimer
   private told = ''
 
@@ -63,7 +63,7 @@ export class OwnModels {
       known?.follow(model)
       return known ?? new StartedServer(context, model, turns, changed)
     })
-    const found = (config.servers ?? USUAL_SERVERS).map(
+    const found = (config.servers ?? DEFAULT_SERVER_ADDRESSES).map(
       (address) => this.found.find(({ id }) => id === address) ?? new FoundServer(context, address, changed),
     )
     for (const server of found) server.isNamed = config.servers !== undefined
@@ -138,7 +138,7 @@ export class OwnModels {
     ])
   }
 
-  offers(to: PeerId, isWanted: (name: string) => boolean = () => true): readonly Offer[] {
+  offers(to: PeerId, isWanted: (name: string) => boolean = () => true): readonly ModelOffer[] {
     return this.servers
       .flatMap((server) =>
         server.models
@@ -154,7 +154,7 @@ export class OwnModels {
     const model = server?.models.find(({ name }) => name === call.name)
     if (server === undefined || model === undefined)
       throw this.refusal('its server does not have the model any more')
-    if (call.path === STOP) return this.stopStarted(server, sink)
+    if (call.path === STOP_SERVER_PATH) return this.stopStarted(server, sink)
     const objection = runsModel(call.path) ? this.offerOf(server, model, from).objection : undefined
     if (objection !== undefined) throw this.refusal(objection.text)
     if (runsModel(call.path) && !model.isLoaded && this.sharing.clearFor(server))
@@ -197,7 +197,7 @@ export class OwnModels {
     sink.head(200, 'application/json')
   }
 
-  private offerOf(server: OwnServer, model: ServerModel, to: PeerId): Offer {
+  private offerOf(server: OwnServer, model: ServerModel, to: PeerId): ModelOffer {
     const { name, sizeBytes, entry, running, ollamaVersion, isUnlisted } = model
     const against = this.sharing.objectionTo(server, model)
     const isLastResort = against?.sparesOwner === true && to === this.context.transport.self

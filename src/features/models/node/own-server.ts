@@ -3,7 +3,7 @@
 import { homedir } from 'node:os'
 import { CodedError, type PeerId, type Reason, type Resources, type TaskId } from '../../../base/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
-import { fromFile } from '../../../node/config/index.ts'
+import { readSecretFile } from '../../../node/config/index.ts'
 import {
   type AnswerSink,
   type Cancel,
@@ -52,7 +52,7 @@ export abstract class OwnServer {
   protected get key(): string | undefined {
     if (this.keyFile === undefined) return undefined
     try {
-      const key = fromFile('models.keyFiles', {
+      const key = readSecretFile('models.keyFiles', {
         'models.keyFiles': this.keyFile.replace(/^~(?=\/)/, homedir()),
       })
       return /^[ -~]+$/.test(key ?? '') ? key : undefined

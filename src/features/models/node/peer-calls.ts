@@ -1,9 +1,9 @@
 /** Sends requests to the model servers of other machines. Streams are reused, because a new one costs a round trip. */
 
 import { CodedError, decode, encode, LIMITS, type PeerId } from '../../../base/index.ts'
-import { sleep, WANTED_MS } from '../../../node/index.ts'
+import { KEEP_CONNECTED_MS, sleep } from '../../../node/index.ts'
 import { type AnswerSink, type Cancel, lengthOf } from '../http/index.ts'
-import { ALIVE_EVERY_MS, CallStream, unexpected } from './call-stream.ts'
+import { ALIVE_EVERY_MS, CallStream, unexpectedFrameError } from './call-stream.ts'
 import type { ModelsContext } from './context.ts'
 import { errorFrame, headFrame, MODELS_STREAM } from './messages.ts'
 import type { AddressedCall } from './own-models.ts'
@@ -45,7 +45,7 @@ export class PeerCalls {
     const { transport, streams, scheduler } = this.context
     const signal = AbortSignal.timeout(CONNECT_MS)
     // In a large mesh, nodes connect only when they have something to send.
-    transport.want(peer, WANTED_MS)
+    transport.want(peer, KEEP_CONNECTED_MS)
     while (!transport.isConnected(peer) && transport.canReach(peer) && !signal.aborted)
       await sleep(scheduler, CONNECT_CHECK_MS)
     const stream = await streams.open(peer, signal).catch(() => undefined)
@@ -93,13 +93,13 @@ export class PeerCalls {
         sink.head(status, contentType)
       } else if (kind === 'end' && hasHead) resolve()
       else if (kind === 'error') reject(CodedError.fromShape(decode(errorFrame, content, 'error of a model')))
-      else if (kind !== 'alive') throw unexpected(kind)
+      else if (kind !== 'alive') throw unexpectedFrameError(kind)
     }
     void calls.send('call', encode({ ...call, bytes: lengthOf(body) }))
     void calls.upload(body)
     // Counts ticks instead of elapsed time, so that a suspend of this machine does not look like silence from the peer.
     const stopWatch = scheduler.every(ALIVE_EVERY_MS, () => {
-      transport.want(peer, WANTED_MS)
+      transport.want(peer, KEEP_CONNECTED_MS)
       silentMs = stream.isPaused() ? 0 : silentMs + ALIVE_EVERY_MS
       const isDoubted =
         !hasHead && silentMs >= DOUBT_MS && nodes().find((node) => node.peer === peer)?.status !== 'alive'

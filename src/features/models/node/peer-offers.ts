@@ -7,7 +7,7 @@
 import { type PeerId, toCodedError } from '../../../base/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 import type { ModelsContext } from './context.ts'
-import { LIST_MODELS, type Offer } from './messages.ts'
+import { LIST_MODELS, type ModelOffer } from './messages.ts'
 import { SleeperOffers } from './sleeper-offers.ts'
 
 const FETCH_MS = 2000
@@ -15,7 +15,7 @@ const FETCH_MS = 2000
 const COUNTS_MS = 5000
 
 interface Known {
-  readonly offers: readonly Offer[]
+  readonly offers: readonly ModelOffer[]
   readonly loading?: readonly string[] | undefined
   readonly version: number | undefined
   readonly at: number
@@ -34,7 +34,7 @@ export class PeerOffers {
   }
 
   /** The offers of an unreachable machine are kept, so that an error can name the machine. */
-  of(node: Candidate, isWanted: (name: string) => boolean): readonly Offer[] {
+  of(node: Candidate, isWanted: (name: string) => boolean): readonly ModelOffer[] {
     if (!this.shares(node)) return []
     const all = node.sleep === undefined ? this.known.get(node.peer)?.offers : this.sleepers.of(node.peer)
     const offers = all?.filter(({ name }) => isWanted(name)) ?? []

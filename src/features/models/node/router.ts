@@ -2,28 +2,28 @@
 
 import { CodedError, type Reason, toCodedError } from '../../../base/index.ts'
 import { sleep } from '../../../node/index.ts'
-import { type Candidate, mayAnswer } from '../../../placement/index.ts'
+import { type Candidate, canAnswerSoon } from '../../../placement/index.ts'
 import {
   type AnswerSink,
-  bodyFor,
   type Cancel,
   DISCARD,
   isOllamaPath,
-  joined,
+  joinBodyPieces,
   type ListedModel,
   type ModelCall,
   type ModelService,
   modelKey,
-  type Question,
+  type ParsedModelRequest,
+  parseModelRequest,
   type Reply,
-  readQuestion,
+  replaceModelInBody,
   unknownModel,
 } from '../http/index.ts'
-import { type Catalogue, type Place, type Verdict, whyNot } from './catalogue.ts'
+import { type Catalogue, formatServerObjections, type ModelLocation, type Verdict } from './catalogue.ts'
 import type { ModelsContext } from './context.ts'
 import type { OwnModels } from './own-models.ts'
 import { PeerCalls } from './peer-calls.ts'
-import { askTranslated, isStarted, isUp, type PlaceLink } from './translated-calls.ts'
+import { askTranslated, isStartedByNode, isUp, type ModelServerLink } from './translated-calls.ts'
 
 /** How often a waiting request looks for a server. This sends nothing while no offer changes. */
 const RETRY_MS = 100
@@ -33,7 +33,7 @@ const ID_WITHIN_BYTES = 4096
 const OVERLOADED = [429, 503]
 const REFUSALS: readonly string[] = ['models.refused', 'models.cannot_stop']
 
-type Named = Question & { readonly model: string }
+type Named = ParsedModelRequest & { readonly model: string }
 
 interface RouterInit {
   readonly own: OwnModels
@@ -59,12 +59,12 @@ export class Router implements ModelService {
     return this.init.catalogue.listed(model)
   }
 
-  async answer(question: Question, reply: Reply, cancel: Cancel): Promise<void> {
+  async answer(question: ParsedModelRequest, reply: Reply, cancel: Cancel): Promise<void> {
     const model = question.model ?? (await this.soleModel())
     const { path, boundary } = question
     const full =
       question.model === undefined
-        ? await readQuestion(path, joined(bodyFor(question, model)), boundary)
+        ? await parseModelRequest(path, joinBodyPieces(replaceModelInBody(question, model)), boundary)
         : question
     const asked = { ...full, model }
     if (!asked.unloads || !(await this.unloadEverywhere(asked, reply, cancel)))
@@ -169,7 +169,7 @@ export class Router implements ModelService {
 
   /** @param isForClient if false, the response body is discarded and only its status is checked. @returns the error, if the attempt failed. */
   private async attempt(
-    place: Place,
+    place: ModelLocation,
     question: Named,
     reply: Reply,
     cancel: Cancel,
@@ -181,7 +181,7 @@ export class Router implements ModelService {
     // Only the failures of a server count against it, and not those of a translation.
     let [error, hasFailed]: [CodedError | undefined, boolean] = [undefined, false]
     let status = 200
-    const ask: PlaceLink['ask'] = async (call, sink) => {
+    const ask: ModelServerLink['ask'] = async (call, sink) => {
       const head: AnswerSink['head'] = (told, contentType) => {
         status = told
         // Only an overload status counts as a server failure, because servers also answer a bad request with 500 or 404.
@@ -200,7 +200,7 @@ export class Router implements ModelService {
     catalogue.began(place, question)
     try {
       if (ollamaVersion === undefined && isOllamaPath(question.path)) {
-        const knows: PlaceLink['knows'] = (path) => catalogue.knowsRoute(node, path)
+        const knows: ModelServerLink['knows'] = (path) => catalogue.knowsRoute(node, path)
         await askTranslated(question, { place, ask, knows }, toClient, cancel)
       } else await ask(callFor(question, place), toClient)
     } catch (thrown) {
@@ -219,7 +219,7 @@ export class Router implements ModelService {
   }
 
   /** Remembers which server has given an answer to `/v1/responses`, for `previous_response_id`. */
-  private notingId(place: Place, { path }: Question, sink: AnswerSink): AnswerSink {
+  private notingId(place: ModelLocation, { path }: ParsedModelRequest, sink: AnswerSink): AnswerSink {
     if (path !== '/v1/responses') return sink
     let beginning: string | undefined = ''
     const data: AnswerSink['data'] = (chunk) => {
@@ -240,7 +240,9 @@ export class Router implements ModelService {
     if (all.length === 0 && loading.length > 0)
       return new CodedError('models.unavailable', { model, why: loading.join('; ') })
     if (all.length === 0) return unknownModel(model, this.init.catalogue.listed())
-    const why = all.map((verdict) => `${verdict.candidate.node.nodeId}: ${whyNot(verdict)}`).join('; ')
+    const why = all
+      .map((verdict) => `${verdict.candidate.node.nodeId}: ${formatServerObjections(verdict)}`)
+      .join('; ')
     return new CodedError('models.unavailable', { model, why })
   }
 }
@@ -253,7 +255,7 @@ class Tries {
   private readonly refused = new Set<string>()
   private readonly excused = new Set<string>()
 
-  add({ key }: Place, error: CodedError, status: number | undefined): void {
+  add({ key }: ModelLocation, error: CodedError, status: number | undefined): void {
     this.lastError = error
     // These errors get one retry: a lost connection may already be restored, as after a sleep, and 503 may mean that a model is loading.
     const mayPass = error.code === 'models.machine_lost' || status === 503
@@ -263,11 +265,11 @@ class Tries {
     tried.add(key)
   }
 
-  hasFailed({ key }: Place): boolean {
+  hasFailed({ key }: ModelLocation): boolean {
     return this.failed.has(key)
   }
 
-  hasRefused({ key }: Place): boolean {
+  hasRefused({ key }: ModelLocation): boolean {
     return this.refused.has(key)
   }
 
@@ -277,15 +279,15 @@ class Tries {
 }
 
 const isAwakeAndMayAnswer = (verdict: Verdict): boolean =>
-  verdict.candidate.node.sleep === undefined && mayAnswer(verdict)
+  verdict.candidate.node.sleep === undefined && canAnswerSoon(verdict)
 
-const canUnload = (place: Place): boolean =>
-  place.offer.running !== undefined || (isStarted(place) && isUp(place))
+const canUnload = (place: ModelLocation): boolean =>
+  place.offer.running !== undefined || (isStartedByNode(place) && isUp(place))
 
-function callFor(question: Named, { offer: { name, ollamaVersion } }: Place): ModelCall {
+function callFor(question: Named, { offer: { name, ollamaVersion } }: ModelLocation): ModelCall {
   const { path, boundary } = question
   // ollama normalizes names as the mesh does, so a large body need not be rewritten.
   const isSameName = ollamaVersion !== undefined && modelKey(name) === modelKey(question.model)
-  const body = isSameName ? question.body : bodyFor(question, name)
+  const body = isSameName ? question.body : replaceModelInBody(question, name)
   return boundary === undefined ? { path, body } : { path, body, boundary }
 }

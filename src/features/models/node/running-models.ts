@@ -1,10 +1,10 @@
 import type { StopTimer } from '../../../node/index.ts'
-import { mayAnswer } from '../../../placement/index.ts'
+import { canAnswerSoon } from '../../../placement/index.ts'
 import { ModelProxy, unknownModel } from '../http/index.ts'
 import type { Pull } from '../http/pull.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsView, ModelView } from '../spec.ts'
-import { Catalogue, type Verdict, whyNot } from './catalogue.ts'
+import { Catalogue, formatServerObjections, type Verdict } from './catalogue.ts'
 import type { ModelsContext } from './context.ts'
 import { OwnModels } from './own-models.ts'
 import { Router } from './router.ts'
@@ -112,7 +112,7 @@ function viewOf(verdict: Verdict): ModelView {
     hasFailed,
     ...(detail !== undefined && { detail }),
     reasons: verdict.objections,
-    why: whyNot(verdict),
-    mayWait: verdict.objections.length > 0 && mayAnswer(verdict),
+    why: formatServerObjections(verdict),
+    mayWait: verdict.objections.length > 0 && canAnswerSoon(verdict),
   }
 }

@@ -3,9 +3,9 @@
 import type { Duplex } from 'node:stream'
 import type { z } from 'zod'
 import { CodedError, decode, encode, type PeerId, toCodedError } from '../../../base/index.ts'
-import { barred, WANTED_MS } from '../../../node/index.ts'
+import { KEEP_CONNECTED_MS, refusalByAdminOrder } from '../../../node/index.ts'
 import { type AnswerSink, BodyParts, Cancel, RequestBudget } from '../http/index.ts'
-import { ALIVE_EVERY_MS, CallStream, unexpected } from './call-stream.ts'
+import { ALIVE_EVERY_MS, CallStream, unexpectedFrameError } from './call-stream.ts'
 import type { ModelsContext } from './context.ts'
 import { callFrame } from './messages.ts'
 import type { OwnModels } from './own-models.ts'
@@ -49,7 +49,7 @@ export class ServedCalls {
 
   private expectCall(from: PeerId, calls: CallStream): void {
     calls.onFrame = (kind, content) => {
-      if (kind !== 'call') throw unexpected(kind)
+      if (kind !== 'call') throw unexpectedFrameError(kind)
       this.answer(from, calls, decode(callFrame, content, 'request for a model')).catch((thrown) => {
         // The rest of the body may still come. The other node closes the stream when it has read the error.
         calls.onFrame = () => undefined
@@ -67,7 +67,12 @@ export class ServedCalls {
     const body = readBody(calls, bytes)
     const cancel = new Cancel()
     const obeyOrders = (isOpen: boolean): void => {
-      const refusal = barred(this.context, 'models', { user: from, owner: transport.self }, isOpen)
+      const refusal = refusalByAdminOrder(
+        this.context,
+        'models',
+        { user: from, owner: transport.self },
+        isOpen,
+      )
       if (refusal !== undefined) cancel.fire(refusal)
       else if (!this.context.config.remote.remoteExecute)
         cancel.fire(new CodedError('switch.remote_off', { node: this.context.self }))
@@ -77,7 +82,7 @@ export class ServedCalls {
     calls.onClose = () => cancel.fire(new CodedError('operation.cancelled', { what: 'the request' }))
     const stopTicks = scheduler.every(ALIVE_EVERY_MS, () => {
       obeyOrders(true)
-      transport.want(from, WANTED_MS)
+      transport.want(from, KEEP_CONNECTED_MS)
       if (!calls.stream.writableNeedDrain) void calls.send('alive')
     })
     const sink: AnswerSink = {
@@ -104,7 +109,8 @@ function readBody(calls: CallStream, bytes: number): Promise<Buffer> {
     const parts = new BodyParts(bytes)
     let missing = bytes
     calls.onFrame = (kind, content) => {
-      if (kind !== 'data' || content.length === 0 || content.length > missing) throw unexpected(kind)
+      if (kind !== 'data' || content.length === 0 || content.length > missing)
+        throw unexpectedFrameError(kind)
       parts.add(content)
       missing -= content.length
       if (missing === 0) resolve(parts.take())

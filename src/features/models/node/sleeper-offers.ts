@@ -2,9 +2,9 @@
 
 import { z } from 'zod'
 import { encode, type PeerId } from '../../../base/index.ts'
-import { savedItems } from '../../../store/index.ts'
+import { loadSavedItems } from '../../../store/index.ts'
 import type { ModelsContext } from './context.ts'
-import { type Offer, offerSchema } from './messages.ts'
+import { type ModelOffer, offerSchema } from './messages.ts'
 
 const KEY = 'sleeper-offers'
 const ITEM = z.tuple([z.string(), z.array(offerSchema)])
@@ -12,18 +12,18 @@ const ITEM = z.tuple([z.string(), z.array(offerSchema)])
 export class SleeperOffers {
   private readonly context: ModelsContext
   /** At most one for each entry of the roster. */
-  private readonly known: Map<string, readonly Offer[]>
+  private readonly known: Map<string, readonly ModelOffer[]>
 
   constructor(context: ModelsContext) {
     this.context = context
-    this.known = new Map(savedItems(context.meta, KEY, ITEM, 'list of models', context.logger))
+    this.known = new Map(loadSavedItems(context.meta, KEY, ITEM, 'list of models', context.logger))
   }
 
-  of(peer: PeerId): readonly Offer[] | undefined {
+  of(peer: PeerId): readonly ModelOffer[] | undefined {
     return this.known.get(peer)
   }
 
-  learn(peer: PeerId, offers: readonly Offer[]): void {
+  learn(peer: PeerId, offers: readonly ModelOffer[]): void {
     const { meta, logger, isWakeable, nodes } = this.context
     const kept = isWakeable(peer) ? offers.map(unloaded) : undefined
     if (JSON.stringify(kept) === JSON.stringify(this.known.get(peer))) return
@@ -40,7 +40,7 @@ export class SleeperOffers {
 }
 
 /** Drops an offer's transient state, so that requests do not cause disk writes. */
-const unloaded = ({ objection: _objection, running: _running, ...offer }: Offer): Offer => ({
+const unloaded = ({ objection: _objection, running: _running, ...offer }: ModelOffer): ModelOffer => ({
   ...offer,
   state: 'asleep',
   isLastResort: false,

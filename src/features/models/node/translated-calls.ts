@@ -2,10 +2,10 @@
 
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import {
+  type AnswerTiming,
+  buildShowAnswer,
   emptyAnswer,
-  factsOf,
-  type Moment,
-  showAnswer,
+  parseModelFacts,
   type Translation,
   translate,
 } from '../core/ollama/index.ts'
@@ -15,34 +15,34 @@ import {
   type Cancel,
   DISCARD,
   type ModelCall,
+  type ParsedModelRequest,
   parsedBody,
-  type Question,
-  STOP,
+  STOP_SERVER_PATH,
   TranslatedAnswer,
   valueAt,
 } from '../http/index.ts'
-import type { Place } from './catalogue.ts'
+import type { ModelLocation } from './catalogue.ts'
 
-export interface PlaceLink {
-  readonly place: Place
+export interface ModelServerLink {
+  readonly place: ModelLocation
   /** Whether the version of the server's node has this route. */
   knows(path: CallPath): boolean
   ask(call: ModelCall, sink: AnswerSink): Promise<void>
 }
 
 /** Whether the server is from `[models.start]`. Such a server is identified by its model name instead of an address. */
-export const isStarted = ({ offer }: Place): boolean => offer.server === offer.name
+export const isStartedByNode = ({ offer }: ModelLocation): boolean => offer.server === offer.name
 
 /** Whether the server has loaded its model or is starting up. */
-export const isUp = ({ offer }: Place): boolean =>
+export const isUp = ({ offer }: ModelLocation): boolean =>
   ['loaded', 'starting', 'waiting', 'fetching'].includes(offer.state)
 
-type Named = Question & { readonly model: string }
+type Named = ParsedModelRequest & { readonly model: string }
 
 /** @throws CodedError why this server cannot take the request, `models.bad_answer`, or the errors of `link.ask`. */
 export async function askTranslated(
   question: Named,
-  link: PlaceLink,
+  link: ModelServerLink,
   toClient: AnswerSink,
   cancel: Cancel,
 ): Promise<void> {
@@ -61,7 +61,10 @@ export async function askTranslated(
   if (failure !== undefined) throw failure
 }
 
-async function translationFor({ path, body, model, unloads }: Named, link: PlaceLink): Promise<Translation> {
+async function translationFor(
+  { path, body, model, unloads }: Named,
+  link: ModelServerLink,
+): Promise<Translation> {
   const { offer, node } = link.place
   const isLoaded = offer.state === 'loaded'
   if (unloads) {
@@ -72,7 +75,7 @@ async function translationFor({ path, body, model, unloads }: Named, link: Place
     // Editors ask this for every model of the list, so it must not start a server.
     const props =
       isLoaded && offer.objection === undefined ? await propsOf(link).catch(() => undefined) : undefined
-    return answered(() => `${JSON.stringify(showAnswer(model, factsOf(offer.entry, props)))}\n`)
+    return answered(() => `${JSON.stringify(buildShowAnswer(model, parseModelFacts(offer.entry, props)))}\n`)
   }
   const translation = translate(path, await parsedBody(body), {
     model,
@@ -83,34 +86,34 @@ async function translationFor({ path, body, model, unloads }: Named, link: Place
   if (translation.call !== undefined && !link.knows(translation.call.path))
     throw new CodedError('models.unavailable', { model, why: `${node.nodeId}: ${NEEDS_UPGRADE}` })
   // llama-server silently ignores tools if its chat template does not support them.
-  if (translation.hasTools === true && factsOf(undefined, await propsOf(link)).hasTools === false)
+  if (translation.hasTools === true && parseModelFacts(undefined, await propsOf(link)).hasTools === false)
     throw new CodedError('models.no_tools', { model, node: node.nodeId })
   return translation
 }
 
 const NEEDS_UPGRADE = 'the node needs a newer populi for this request'
 
-const answered = (end: (now: Moment) => string): Translation => ({
+const answered = (end: (now: AnswerTiming) => string): Translation => ({
   call: undefined,
   answer: { part: () => '', end },
 })
 
-async function stop(model: string, link: PlaceLink): Promise<void> {
+async function stop(model: string, link: ModelServerLink): Promise<void> {
   const { node } = link.place
   if (!isUp(link.place)) return
-  if (isStarted(link.place) && link.knows(STOP))
-    return link.ask({ path: STOP, body: Buffer.from('{}') }, DISCARD)
-  const why = isStarted(link.place)
+  if (isStartedByNode(link.place) && link.knows(STOP_SERVER_PATH))
+    return link.ask({ path: STOP_SERVER_PATH, body: Buffer.from('{}') }, DISCARD)
+  const why = isStartedByNode(link.place)
     ? NEEDS_UPGRADE
     : 'its server is no ollama, and the node has not started it'
   throw new CodedError('models.cannot_stop', { model, node: node.nodeId, why })
 }
 
 /** Fetches llama-server's `/props`. Returns `undefined` if the server does not provide them. */
-async function propsOf(link: PlaceLink): Promise<unknown> {
+async function propsOf(link: ModelServerLink): Promise<unknown> {
   const { kind, name } = link.place.offer
   // The command of a started server may be a script or a container with llama-server in it.
-  if ((kind !== 'llama-server' && !isStarted(link.place)) || !link.knows('/props')) return undefined
+  if ((kind !== 'llama-server' && !isStartedByNode(link.place)) || !link.knows('/props')) return undefined
   const chunks: Buffer[] = []
   let bytes = 0
   const data: AnswerSink['data'] = (chunk) => {

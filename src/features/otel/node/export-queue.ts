@@ -2,7 +2,7 @@
 
 import { LIMITS } from '../../../base/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
-import type { Posted } from './otlp-post.ts'
+import type { OtlpPostResult } from './otlp-post.ts'
 
 /** Items that arrive within this time share a request. It is also the first pause after a failure. */
 const BATCH_DELAY_MS = 1000
@@ -10,7 +10,7 @@ const BATCH_DELAY_MS = 1000
 interface ExportQueueInit {
   readonly scheduler: Pick<Scheduler, 'after'>
   /** Never rejects, and settles soon after `stop` aborts. */
-  readonly post: (items: readonly string[], stop: AbortSignal) => Promise<Posted>
+  readonly post: (items: readonly string[], stop: AbortSignal) => Promise<OtlpPostResult>
   /** Called when `problem` has a new text. */
   readonly onProblem: (why: string) => void
 }

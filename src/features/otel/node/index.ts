@@ -1,12 +1,21 @@
 /** Connects a node with its OpenTelemetry collector. Without one, the exporter is not loaded. */
 
 import { settingsOf } from '../../../node/config/index.ts'
-import { byOutcome, type Family, type Host, type Outcomes, type Parts, VERSION } from '../../../node/index.ts'
+import {
+  type FeatureParts,
+  type Host,
+  type MetricFamily,
+  type Outcomes,
+  samplesByOutcome,
+  VERSION,
+} from '../../../node/index.ts'
 import { OTEL_SETTINGS } from '../spec.ts'
 import type { OtelExport } from './otel-export.ts'
 
 /** @throws CodedError `config.invalid` */
-export async function create(host: Host): Promise<Parts<Record<never, never>, Pick<OtelExport, 'warnings'>>> {
+export async function create(
+  host: Host,
+): Promise<FeatureParts<Record<never, never>, Pick<OtelExport, 'warnings'>>> {
   const { env } = process
   const settings = settingsOf(host.config, OTEL_SETTINGS)
   const { otelEndpoint: endpoint, otelHeadersFile: headersFile, otelAudit: audit } = settings
@@ -33,13 +42,13 @@ export async function create(host: Host): Promise<Parts<Record<never, never>, Pi
     handlers: {},
     service: otel,
     warnings: () => otel.warnings(),
-    metrics: () => [exportFamily(otel.counts)],
+    metrics: () => [buildOtlpMetricFamily(otel.counts)],
   }
 }
 
-export const exportFamily = (counts: Outcomes): Family => ({
+export const buildOtlpMetricFamily = (counts: Outcomes): MetricFamily => ({
   name: 'populi_otlp_items_total',
   type: 'counter',
   help: 'Spans and log records for the OpenTelemetry collector. `outcome` is `sent` or `dropped`.',
-  samples: byOutcome('signal', counts),
+  samples: samplesByOutcome('signal', counts),
 })

@@ -8,7 +8,7 @@ import type { OtelConfig } from '../spec.ts'
 import { ExportQueue } from './export-queue.ts'
 import { otelOptions, type Sampler } from './otel-options.ts'
 import { type Attributes, controlRecordJson, requestJson, type Signal, spanJson } from './otlp-json.ts'
-import { type Destination, post } from './otlp-post.ts'
+import { type Destination, postOtlpRequest } from './otlp-post.ts'
 import { executionSpans, taskSpans } from './task-spans.ts'
 
 interface OtelExportInit {
@@ -45,7 +45,7 @@ export class OtelExport implements TaskTracer {
       if (to === undefined) continue
       const queue = new ExportQueue({
         scheduler,
-        post: (items, stop) => post(to, requestJson(signal, resource, items), stop),
+        post: (items, stop) => postOtlpRequest(to, requestJson(signal, resource, items), stop),
         onProblem: (why) => logger.warn({}, problemText(signal, to, why)),
       })
       this.exporters.set(signal, { to, queue })

@@ -6,7 +6,7 @@
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
-import { shownText } from '../../../base/values/index.ts'
+import { formatValueForError } from '../../../base/values/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
 import type { OtelConfig } from '../spec.ts'
 import type { Destination } from './otlp-post.ts'
@@ -107,14 +107,14 @@ class Variables {
   choice(name: string, choices: readonly string[]): string | undefined {
     const text = this.text(name)?.toLowerCase()
     if (text === undefined || choices.includes(text)) return text
-    return this.ignore(name, `one of ${choices.join(', ')}, but got ${shownText(text)}`)
+    return this.ignore(name, `one of ${choices.join(', ')}, but got ${formatValueForError(text)}`)
   }
 
   number(name: string, max: number): number | undefined {
     const text = this.text(name)
     if (text === undefined) return undefined
     if (Number(text) >= 0 && Number(text) <= max) return Number(text)
-    return this.ignore(name, `a number from 0 to ${max}, but got ${shownText(text)}`)
+    return this.ignore(name, `a number from 0 to ${max}, but got ${formatValueForError(text)}`)
   }
 
   url(name: string): URL | undefined {

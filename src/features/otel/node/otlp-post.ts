@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { LIMITS } from '../../../base/index.ts'
-import { readUpTo, requestOutside } from '../../../node/index.ts'
+import { readUpTo, requestExternalUrl } from '../../../node/index.ts'
 
 export interface Destination {
   readonly url: URL
@@ -16,7 +16,7 @@ export interface Destination {
 }
 
 /** `why` never quotes the collector, which might repeat a secret header. */
-export type Posted =
+export type OtlpPostResult =
   | { readonly type: 'taken'; readonly rejected: number }
   | { readonly type: 'refused'; readonly why: string }
   | { readonly type: 'later'; readonly why: string; readonly afterMs: number }
@@ -25,7 +25,11 @@ export type Posted =
 const RETRYABLE: ReadonlySet<number> = new Set([429, 502, 503, 504])
 
 /** Never rejects. Redirects are not followed, so the headers reach no other host. */
-export async function post(to: Destination, json: string, stop: AbortSignal): Promise<Posted> {
+export async function postOtlpRequest(
+  to: Destination,
+  json: string,
+  stop: AbortSignal,
+): Promise<OtlpPostResult> {
   const late = AbortSignal.timeout(Math.ceil(to.timeoutMs))
   try {
     const answer = await send(to, json, AbortSignal.any([stop, late]))
@@ -52,7 +56,7 @@ async function send(to: Destination, json: string, signal: AbortSignal): Promise
     ...(isCompressed && { 'content-encoding': 'gzip' }),
   }
   return new Promise((resolve, reject) => {
-    requestOutside(url, { method: 'POST', headers, signal, ...tls }, resolve)
+    requestExternalUrl(url, { method: 'POST', headers, signal, ...tls }, resolve)
       .on('error', reject)
       .end(body)
   })

@@ -1,17 +1,24 @@
 /** The panes of `populi top` for the details of a machine or task, and for the output of a task. */
 
 import { commandLine } from '../../../base/index.ts'
-import { momentText as moment } from '../../../base/values/index.ts'
-import { ago, isTroubled, linkText, ordersOf, reasonText, sentenceOf } from '../../../cli/render/index.ts'
-import { gib, isThere, timeSince } from '../render/overview.ts'
+import { formatLocalTime as moment } from '../../../base/values/index.ts'
+import {
+  ago,
+  formatActiveOrders,
+  formatReasonSentence,
+  hasLinkProblem,
+  linkText,
+  reasonText,
+} from '../../../cli/render/index.ts'
+import { gib, isMachineOnline, timeSince } from '../render/overview.ts'
 import type { MeshMachineView, MeshTaskView } from '../spec.ts'
-import { chart, type Display, type Line, wrapped } from './spans.ts'
-import { type Shown, selectionOf, type TopState, timeOf } from './state.ts'
+import { type Display, type Line, renderSparkline, wrapAtWords } from './spans.ts'
+import { selectionOf, type TopScreenData, type TopState, timeOf } from './state.ts'
 import { waitingLines } from './task-rows.ts'
 
 const LABEL = 12
 
-export function detailLines(what: Shown, state: TopState, display: Display): readonly Line[] {
+export function detailLines(what: TopScreenData, state: TopState, display: Display): readonly Line[] {
   const { machine, task } = selectionOf(state, what.view)
   if (state.pane === 'output') return outputLines(what, task)
   if (machine !== undefined) return machineLines(machine, what, display)
@@ -27,13 +34,13 @@ function fields(
   return values.flatMap(([name, value]) =>
     value === undefined || value === ''
       ? []
-      : wrapped(value, display.columns - LABEL).map((part, at): Line => {
+      : wrapAtWords(value, display.columns - LABEL).map((part, at): Line => {
           return [['dim', (at === 0 ? name : '').padEnd(LABEL)], part]
         }),
   )
 }
 
-function machineLines(machine: MeshMachineView, { view }: Shown, display: Display): readonly Line[] {
+function machineLines(machine: MeshMachineView, { view }: TopScreenData, display: Display): readonly Line[] {
   const {
     nodeId,
     status,
@@ -49,16 +56,16 @@ function machineLines(machine: MeshMachineView, { view }: Shown, display: Displa
   const seen = lastSeenAgoMs === undefined ? 'not seen lately' : `last seen ${ago(lastSeenAgoMs)}`
   const faults = view.banners.filter(({ node }) => node === nodeId)
   return [
-    [['bold', nodeId], isThere(machine) ? '' : `  ${seen}`],
+    [['bold', nodeId], isMachineOnline(machine) ? '' : `  ${seen}`],
     ...fields(display, [
       ['status', machine.self ? 'this machine' : `${status}, ${seen}`],
       [
         'link',
         machine.self
           ? undefined
-          : `${linkText(machine) ?? 'none'}${isTroubled(machine) ? ' (worse than it could be)' : ''}`,
+          : `${linkText(machine) ?? 'none'}${hasLinkProblem(machine) ? ' (worse than it could be)' : ''}`,
       ],
-      ['orders', ordersOf(machine)],
+      ['orders', formatActiveOrders(machine)],
       ['authority', machine.authority === 'none' ? undefined : machine.authority],
       ['version', version],
       ['labels', labels.join(', ')],
@@ -86,9 +93,9 @@ function gpuLines(
   ): Line[] =>
     values === undefined
       ? []
-      : [[['dim', title.padEnd(LABEL)], ['cyan', chart(values, width, max)], `  ${last}`]]
+      : [[['dim', title.padEnd(LABEL)], ['cyan', renderSparkline(values, width, max)], `  ${last}`]]
   const evidence = now?.evidence.map(({ reason: code, detail, atUnixMs }) => {
-    return `${moment(atUnixMs)}: ${sentenceOf(code)} (${detail})`
+    return `${moment(atUnixMs)}: ${formatReasonSentence(code)} (${detail})`
   })
   return [
     [],
@@ -104,7 +111,7 @@ function gpuLines(
   ]
 }
 
-function taskLines(task: MeshTaskView, what: Shown, display: Display): readonly Line[] {
+function taskLines(task: MeshTaskView, what: TopScreenData, display: Display): readonly Line[] {
   const { view } = what
   const time = timeOf(what)
   const detail = what.task?.taskId === task.taskId ? what.task.detail : undefined
@@ -128,13 +135,13 @@ function taskLines(task: MeshTaskView, what: Shown, display: Display): readonly 
       display,
       (detail?.history ?? []).map(({ state, node, atUnixMs, reason }) => [
         state,
-        `${moment(atUnixMs)}${node === undefined ? '' : ` ${node}`}${reason === undefined ? '' : `, ${sentenceOf(reason)}`}`,
+        `${moment(atUnixMs)}${node === undefined ? '' : ` ${node}`}${reason === undefined ? '' : `, ${formatReasonSentence(reason)}`}`,
       ]),
     ),
   ]
 }
 
-function outputLines({ task: text }: Shown, task: MeshTaskView | undefined): readonly Line[] {
+function outputLines({ task: text }: TopScreenData, task: MeshTaskView | undefined): readonly Line[] {
   const lines = text?.lines ?? []
   const title: Line = [
     ['bold', `Output of ${task === undefined ? 'a task that has ended' : `"${task.name}"`}`],

@@ -4,7 +4,7 @@ import { ago, stateColour } from '../../../cli/render/index.ts'
 import type { ListedTask } from '../render/listed-task.ts'
 import type { ModelsSummary } from '../render/models.ts'
 import { NO_SCHEDULES, type ScheduleSummary } from '../render/schedules.ts'
-import { type Line, wrapped } from './spans.ts'
+import { type Line, wrapAtWords } from './spans.ts'
 
 export function listedLine(task: ListedTask, self: string, nowUnixMs: number): Line {
   const { taskId, name, state, now, createdUnixMs, submitter, typedOn = submitter } = task
@@ -19,14 +19,14 @@ export function listedLine(task: ListedTask, self: string, nowUnixMs: number): L
 }
 
 export const noticeLines = (notice: string, columns: number): readonly Line[] =>
-  wrapped(notice, columns - 2).map((part) => ['  ', ['dim', part]])
+  wrapAtWords(notice, columns - 2).map((part) => ['  ', ['dim', part]])
 
 export function scheduleLines(schedules: readonly ScheduleSummary[], columns: number): readonly Line[] {
   if (schedules.length === 0) return noticeLines(NO_SCHEDULES, columns)
   return schedules.flatMap(({ name, when, next, problem = '', runs: [last] }): Line[] => [
     ['  ', ['bold', name], `  ${next}`, ['dim', `  ${when}`]],
     last === undefined ? ['      has not run yet'] : ['      last: ', [last.colour, last.text]],
-    ...wrapped(problem, columns - 6).map((part): Line => ['      ', ['yellow', part]]),
+    ...wrapAtWords(problem, columns - 6).map((part): Line => ['      ', ['yellow', part]]),
   ])
 }
 

@@ -5,16 +5,16 @@ import { type Cli, exitCodeOfSignal } from '../../../cli/index.ts'
 import { orderText } from '../../../cli/render/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { OutputLines } from '../output-lines.ts'
-import { elsewhereText, stopsAt } from '../render/overview.ts'
+import { findCancelNode, formatRemoteTaskHint } from '../render/overview.ts'
 import { OVERVIEW_CALLS, type OverviewView } from '../spec.ts'
 import { KeyReader } from './keys.ts'
-import { screen } from './picture.ts'
+import { renderTopScreen } from './picture.ts'
 import { readModels, readSchedules, readTasks } from './read-lists.ts'
 import { hasUnicode } from './spans.ts'
 import {
+  applyKeyPress,
+  INITIAL_TOP_STATE,
   type Lists,
-  press,
-  START,
   type TaskText,
   type TopAction,
   type TopState,
@@ -37,7 +37,7 @@ export class LiveTop {
   private readonly cli: Cli
   private readonly left = Promise.withResolvers<void>()
   private isOver = false
-  private state: TopState = START
+  private state: TopState = INITIAL_TOP_STATE
   private view: OverviewView
   private lists: Lists = {}
   /** The last request for a list. */
@@ -89,7 +89,7 @@ export class LiveTop {
     for await (const piece of pieces) {
       for (const key of reader.read(piece)) {
         const pageRows = Math.max(1, this.cli.io.terminal.size.rows - 3)
-        const { state, action } = press(this.state, key, this.shownView(), pageRows)
+        const { state, action } = applyKeyPress(this.state, key, this.shownView(), pageRows)
         this.state = state
         if (state.pane !== 'output') this.output?.abort()
         if (action !== undefined) this.does(action)
@@ -172,7 +172,7 @@ export class LiveTop {
         return this.redraw()
       case 'stop': {
         const { taskId, name } = action.task
-        const node = stopsAt(action.task, this.view)
+        const node = findCancelNode(action.task, this.view)
         const stopped = node === undefined ? client.cancel(taskId) : client.cancelAt({ taskId, node })
         return this.report(
           stopped.then(() => `"${name}" ${node === undefined ? 'was stopped' : 'is being stopped'}`),
@@ -213,7 +213,7 @@ export class LiveTop {
   private opening(taskId: TaskId, work: Promise<undefined>): Promise<string | undefined> {
     return work.catch((thrown: unknown) => {
       const task = taskOf(this.view, `task ${taskId}`)
-      return (task && elsewhereText(task, toCodedError(thrown).code)) ?? messageOf(thrown)
+      return (task && formatRemoteTaskHint(task, toCodedError(thrown).code)) ?? messageOf(thrown)
     })
   }
 
@@ -270,7 +270,7 @@ export class LiveTop {
       problem: this.problem,
       task: this.task,
     }
-    const lines = screen(what, this.state, {
+    const lines = renderTopScreen(what, this.state, {
       columns: columns || 80,
       rows: rows || 24,
       paint: display.paint,

@@ -1,18 +1,18 @@
 /** The machine rows of `populi top`: one for each GPU or for a machine without any, and one for CPU, memory and disk. */
-import { type Colour, isTroubled, linkText, shortName } from '../../../cli/render/index.ts'
+import { type Colour, hasLinkProblem, linkText, shortenGpuName } from '../../../cli/render/index.ts'
 import {
-  awayText,
+  formatNoGpuLabel,
+  formatOfflineStatus,
   type Gpu,
   gpuWork,
-  isThere,
+  isMachineOnline,
   machineNotices,
   machineWork,
   memoryText,
-  noGpu,
 } from '../render/overview.ts'
 import { metersOf } from '../render/usage.ts'
 import type { MeshMachineView, OverviewView } from '../spec.ts'
-import { chart, type Line, widthOf } from './spans.ts'
+import { type Line, renderSparkline, widthOf } from './spans.ts'
 
 interface Row {
   readonly machine: MeshMachineView
@@ -37,10 +37,17 @@ function columnsOf(view: OverviewView, chartWidth: number): readonly Column[] {
     {
       rank: 3,
       cell: ({ machine, isFirst }) =>
-        isFirst ? cell(placeOf(machine), isTroubled(machine) ? 'yellow' : undefined) : [],
+        isFirst ? cell(placeOf(machine), hasLinkProblem(machine) ? 'yellow' : undefined) : [],
     },
-    { rank: 1, cell: ({ machine, gpu }) => cell(gpu === undefined ? noGpu(machine) : shortName(gpu.name)) },
-    { rank: 4, cell: ({ gpu }) => cell(gpu?.hour && chart(gpu.hour.gpuPercent, chartWidth), 'cyan') },
+    {
+      rank: 1,
+      cell: ({ machine, gpu }) =>
+        cell(gpu === undefined ? formatNoGpuLabel(machine) : shortenGpuName(gpu.name)),
+    },
+    {
+      rank: 4,
+      cell: ({ gpu }) => cell(gpu?.hour && renderSparkline(gpu.hour.gpuPercent, chartWidth), 'cyan'),
+    },
     { rank: 1, isRight: true, cell: ({ gpu }) => cell(unit(gpu?.now?.gpuPercent, ' %')) },
     { rank: 5, isRight: true, cell: ({ gpu }) => cell(unit(gpu?.now?.temperatureC, ' °C')) },
     { rank: 6, isRight: true, cell: ({ gpu }) => cell(gpu && memoryText(gpu)) },
@@ -53,7 +60,7 @@ const unit = (value: number | undefined, text: string): string | undefined =>
 
 function placeOf(machine: MeshMachineView): string | undefined {
   if (machine.self) return 'this machine'
-  return isThere(machine) ? linkText(machine) : undefined
+  return isMachineOnline(machine) ? linkText(machine) : undefined
 }
 
 /** Says why the machine or the GPU gets no work, or else what it works on. */
@@ -72,7 +79,7 @@ export function machineRows(
   machines: readonly MeshMachineView[],
   width: number,
 ): readonly { readonly machine: MeshMachineView; readonly line: Line }[] {
-  const rows = machines.filter(isThere).flatMap((machine) =>
+  const rows = machines.filter(isMachineOnline).flatMap((machine) =>
     (machine.gpus.length === 0 ? [undefined] : machine.gpus).map((gpu, at) => ({
       machine,
       gpu,
@@ -106,7 +113,7 @@ export function machineRows(
     return [{ machine, line }, ...(usage.length === 0 ? [] : [{ machine, line: [indent, ...usage] }])]
   })
   const away = machines
-    .filter((machine) => !isThere(machine))
+    .filter((machine) => !isMachineOnline(machine))
     .map((machine) => ({ machine, line: awayLine(machine) }))
   return [...lines, ...away]
 }
@@ -120,4 +127,6 @@ const usageLine = (machine: MeshMachineView): Line =>
 const WIDE = 120
 const LAST_WIDTH_MIN = 20
 
-const awayLine = (machine: MeshMachineView): Line => [['dim', `${machine.nodeId}  ${awayText(machine)}`]]
+const awayLine = (machine: MeshMachineView): Line => [
+  ['dim', `${machine.nodeId}  ${formatOfflineStatus(machine)}`],
+]

@@ -1,17 +1,17 @@
 /** Renders the screen of `populi top` as a pure function of the overview and the UI state. */
-import { durationText as duration } from '../../../base/values/index.ts'
-import { type Colour, shortName } from '../../../cli/render/index.ts'
+import { formatDuration as duration } from '../../../base/values/index.ts'
+import { type Colour, shortenGpuName } from '../../../cli/render/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
-import { counted, shown, summaryOf } from '../render/overview.ts'
+import { counted, filterOverview, summaryOf } from '../render/overview.ts'
 import { detailLines } from './details.ts'
 import { listedLine, modelLines, noticeLines, scheduleLines } from './list-rows.ts'
 import { machineRows } from './machine-rows.ts'
-import { type Display, drawn, type Line, wrapped } from './spans.ts'
+import { type Display, type Line, renderSpanLine, wrapAtWords } from './spans.ts'
 import {
-  isOld,
+  INITIAL_TOP_STATE,
+  isViewStale,
   machineKey,
-  type Shown,
-  START,
+  type TopScreenData,
   type TopState,
   type TopView,
   taskKey,
@@ -30,20 +30,20 @@ const KEYS = 'Enter open  l output  c stop  t tasks  s schedules  m models  ? ke
 const LIST_KEYS = 'arrows select  Enter opens  l output  c stop  / search  Escape goes back'
 
 /** Renders everything without scrolling, for `--once` or a pipe. */
-export function wholePicture(what: Shown, display: Display): readonly string[] {
+export function renderTopSnapshot(what: TopScreenData, display: Display): readonly string[] {
   const rows = [...bannerRows(what, display, Number.POSITIVE_INFINITY), ...meshRows(what, '', display)]
   const { schedules, models } = what.view
   return [
     title(what),
     ...rows.map(({ line }) => line),
-    ...(schedules?.length ? paneLines(what, { ...START, pane: 'schedules' }, display) : []),
-    ...(models?.models.length ? paneLines(what, { ...START, pane: 'models' }, display) : []),
-  ].map((line) => drawn(line, display))
+    ...(schedules?.length ? paneLines(what, { ...INITIAL_TOP_STATE, pane: 'schedules' }, display) : []),
+    ...(models?.models.length ? paneLines(what, { ...INITIAL_TOP_STATE, pane: 'models' }, display) : []),
+  ].map((line) => renderSpanLine(line, display))
 }
 
 /** Renders the screen, with at most as many lines as the terminal has. */
-export function screen(
-  what: Shown,
+export function renderTopScreen(
+  what: TopScreenData,
   state: TopState,
   display: Display & { readonly rows: number },
 ): readonly string[] {
@@ -52,13 +52,13 @@ export function screen(
     state.pane === 'mesh' ? meshBody(what, state, display, height) : paneBody(what, state, display, height)
   const lines = [title(what), ...body, ...Array.from({ length: height - body.length }, (): Line => [])]
   const all = display.rows < 3 ? lines.slice(0, display.rows) : [...lines, footer(what.view, state)]
-  const text = all.map((line) => drawn(line, display))
-  return isOld(what) ? text.map((line, at) => (at === 0 ? line : display.paint('dim', line))) : text
+  const text = all.map((line) => renderSpanLine(line, display))
+  return isViewStale(what) ? text.map((line, at) => (at === 0 ? line : display.paint('dim', line))) : text
 }
 
-function title(what: Shown): Line {
+function title(what: TopScreenData): Line {
   const { view, now, heardAt } = what
-  const state: Line = isOld(what)
+  const state: Line = isViewStale(what)
     ? [['red', `not live: ${duration(Math.max(0, now - heardAt))} old`]]
     : [['green', 'live']]
   return [['bold', `Populi on ${view.node}`], '  ', ...state, `  ${summaryOf(view).join(' · ')}`]
@@ -67,12 +67,12 @@ function title(what: Shown): Line {
 type ShownBanner = Pick<BannerView, 'fault'> & Partial<BannerView>
 
 /** @param height the number of lines available. Only banners that fit completely are shown, but always at least the first. */
-function bannerRows({ view, problem }: Shown, { columns }: Display, height: number): readonly Row[] {
+function bannerRows({ view, problem }: TopScreenData, { columns }: Display, height: number): readonly Row[] {
   const own = problem === undefined ? [] : [{ fault: problem, node: undefined }]
   const all = [...own, ...view.banners].map(({ node, subject, fault, remedy }: ShownBanner) => {
-    const about = [node, subject && shortName(subject)].filter((part) => part !== undefined).join(', ')
+    const about = [node, subject && shortenGpuName(subject)].filter((part) => part !== undefined).join(', ')
     const words = `${about === '' ? '' : `${about}: `}${fault}${remedy === undefined ? '' : `. Remedy: ${remedy}`}`
-    return wrapped(words, columns - BANNER_MARK.length).map((part, at): Row => {
+    return wrapAtWords(words, columns - BANNER_MARK.length).map((part, at): Row => {
       return { line: [['yellow', at === 0 ? BANNER_MARK : '   '], part] }
     })
   })
@@ -86,9 +86,9 @@ function bannerRows({ view, problem }: Shown, { columns }: Display, height: numb
 
 const BANNER_MARK = ' ! '
 
-function meshRows(what: Shown, filter: string, { columns }: Display): readonly Row[] {
+function meshRows(what: TopScreenData, filter: string, { columns }: Display): readonly Row[] {
   const { view } = what
-  const { machines, running, waiting, ended } = shown(view, filter)
+  const { machines, running, waiting, ended } = filterOverview(view, filter)
   const width = columns - MARK.length
   const time = timeOf(what)
   const more = machines.reduce((sum, { moreTasks }) => sum + moreTasks, 0)
@@ -109,7 +109,7 @@ function meshRows(what: Shown, filter: string, { columns }: Display): readonly R
   ]
 }
 
-function listRows(what: Shown, { partOf }: TopState, { columns }: Display): readonly Row[] {
+function listRows(what: TopScreenData, { partOf }: TopState, { columns }: Display): readonly Row[] {
   const { found = { tasks: [], notices: [LOADING] }, node } = what.view
   return [
     text('bold', partOf === undefined ? 'ALL TASKS' : `MEMBERS OF TASK ${partOf}`),
@@ -128,7 +128,7 @@ const MARK = '  '
 const SELECTED_MARK: Line = [['bold', '> ']]
 
 /** Scrolls to keep the selection visible. */
-function meshBody(what: Shown, state: TopState, display: Display, height: number): readonly Line[] {
+function meshBody(what: TopScreenData, state: TopState, display: Display, height: number): readonly Line[] {
   // Banners are limited, because the machines matter more in a small window.
   const kept = bannerRows(what, display, height / 3).slice(0, height / 2)
   const rows = state.listsAll ? listRows(what, state, display) : meshRows(what, state.filter, display)
@@ -142,7 +142,7 @@ function meshBody(what: Shown, state: TopState, display: Display, height: number
   return [...kept.map(({ line }) => line), ...marked.slice(from, from + size)]
 }
 
-function paneLines(what: Shown, state: TopState, display: Display): readonly Line[] {
+function paneLines(what: TopScreenData, state: TopState, display: Display): readonly Line[] {
   const { schedules, models } = what.view
   const loading = noticeLines(LOADING, display.columns)
   switch (state.pane) {
@@ -157,7 +157,7 @@ function paneLines(what: Shown, state: TopState, display: Display): readonly Lin
   }
 }
 
-function paneBody(what: Shown, state: TopState, display: Display, height: number): readonly Line[] {
+function paneBody(what: TopScreenData, state: TopState, display: Display, height: number): readonly Line[] {
   const lines = paneLines(what, state, display)
   const hidden = Math.max(0, lines.length - height)
   const scrolled = Math.min(state.scrolled, hidden)

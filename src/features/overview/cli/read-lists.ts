@@ -5,7 +5,7 @@ import type { Cli } from '../../../cli/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { MODELS_CALLS } from '../../models/spec.ts'
 import { SCHEDULE_CALLS } from '../../schedules/spec.ts'
-import { listedTask, unaskedText } from '../render/listed-task.ts'
+import { formatMissingTasksNotice, listedTask } from '../render/listed-task.ts'
 import { modelsSummary } from '../render/models.ts'
 import { scheduleSummary } from '../render/schedules.ts'
 import type { OverviewView } from '../spec.ts'
@@ -33,7 +33,7 @@ export async function readTasks(
     text: filter.slice(0, LIMITS.taskSearchCharsMax) || undefined,
   })
   const notices = [
-    ...unasked.map(unaskedText),
+    ...unasked.map(formatMissingTasksNotice),
     ...(tasks.length === 0 ? ['No task was found.'] : []),
     ...(next === undefined ? [] : [`These are the newest ${tasks.length}. / searches older ones too.`]),
   ]

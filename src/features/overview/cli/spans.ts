@@ -35,7 +35,7 @@ const inAscii = (text: string): string =>
 const textOf = (span: Span): string => (typeof span === 'string' ? span : span[1])
 
 /** Renders a line, truncated to the terminal's width. Text is sanitized, so that other machines cannot move the cursor. */
-export function drawn(line: Line, { columns, paint, isUnicode }: Display): string {
+export function renderSpanLine(line: Line, { columns, paint, isUnicode }: Display): string {
   let columnsLeft = columns
   let text = ''
   for (const span of line) {
@@ -53,7 +53,7 @@ export const widthOf = (line: Line): number =>
   line.reduce((sum, span) => sum + textWidth(printable(textOf(span))), 0)
 
 /** Wraps between words, but not inside a command in backticks. Anything longer than a line is truncated when rendered. */
-export function wrapped(text: string, width: number): readonly string[] {
+export function wrapAtWords(text: string, width: number): readonly string[] {
   const lines: string[] = []
   for (const word of printable(text).match(/(?:`[^`]*`|\S)+/g) ?? []) {
     const last = lines.at(-1)
@@ -65,7 +65,7 @@ export function wrapped(text: string, width: number): readonly string[] {
 }
 
 /** Renders values from 0 to `max` as a sparkline. Each bar is the mean of one bucket, and an empty bucket is blank. */
-export function chart(values: readonly (number | undefined)[], width: number, max = 100): string {
+export function renderSparkline(values: readonly (number | undefined)[], width: number, max = 100): string {
   const bars = Array.from({ length: width }, (_, at) => {
     const from = Math.floor((at * values.length) / width)
     const part = values.slice(from, Math.max(from + 1, Math.floor(((at + 1) * values.length) / width)))

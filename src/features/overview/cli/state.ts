@@ -4,7 +4,7 @@ import type { TaskId } from '../../../base/index.ts'
 import type { TaskDetailView } from '../../../node/control/index.ts'
 import { hasEnded, type ListedTask } from '../render/listed-task.ts'
 import type { ModelsSummary } from '../render/models.ts'
-import { OLD_MS, shown } from '../render/overview.ts'
+import { filterOverview, METRICS_STALE_MS } from '../render/overview.ts'
 import type { ScheduleSummary } from '../render/schedules.ts'
 import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
 import type { Key } from './keys.ts'
@@ -25,7 +25,7 @@ export interface Lists {
 
 export type TopView = OverviewView & Lists
 
-export interface Shown {
+export interface TopScreenData {
   readonly view: TopView
   /** When the view arrived, and the time now, by the clock of this process. */
   readonly heardAt: number
@@ -35,12 +35,12 @@ export interface Shown {
   readonly task?: TaskText | undefined
 }
 
-export const isOld = ({ now, heardAt, problem }: Shown): boolean =>
-  problem !== undefined || now - heardAt >= OLD_MS
+export const isViewStale = ({ now, heardAt, problem }: TopScreenData): boolean =>
+  problem !== undefined || now - heardAt >= METRICS_STALE_MS
 
 /** Uses the node's clock, like all times of the view. Time stops while the view is stale. */
-export const timeOf = (what: Shown): number =>
-  what.view.atUnixMs + (isOld(what) ? 0 : what.now - what.heardAt)
+export const timeOf = (what: TopScreenData): number =>
+  what.view.atUnixMs + (isViewStale(what) ? 0 : what.now - what.heardAt)
 
 /** `mesh` is the main list, in which the arrow keys move the selection. */
 type Pane = 'mesh' | 'details' | 'output' | 'help' | 'schedules' | 'models'
@@ -65,7 +65,7 @@ export interface TopState {
   readonly scrolled: number
 }
 
-export const START: TopState = {
+export const INITIAL_TOP_STATE: TopState = {
   pane: 'mesh',
   selected: undefined,
   place: 0,
@@ -97,7 +97,7 @@ export const taskKey = ({ taskId }: MeshTaskView): string => `task ${taskId}`
 
 function keysOf(view: TopView, { filter, listsAll }: TopState): readonly string[] {
   if (listsAll) return view.found?.tasks.map(taskKey) ?? []
-  const { machines, running, waiting, ended } = shown(view, filter)
+  const { machines, running, waiting, ended } = filterOverview(view, filter)
   return [...machines.map(machineKey), ...[...running, ...waiting, ...ended].map(taskKey)]
 }
 
@@ -113,7 +113,7 @@ export function selectionOf({ selected }: TopState, view: TopView) {
 }
 
 /** @param page how many lines a page has. */
-export function press(before: TopState, key: Key, view: TopView, page: number): Pressed {
+export function applyKeyPress(before: TopState, key: Key, view: TopView, page: number): Pressed {
   const state = { ...before, notice: undefined }
   if (key === 'ctrl-c') return { state, action: { type: 'leave' } }
   if (key === 'ctrl-l') return { state, action: { type: 'redraw' } }
@@ -134,7 +134,9 @@ function back(state: TopState): TopState {
   const { pane, filter, partOf } = state
   if (pane !== 'mesh') return toMesh(state)
   if (filter !== '') return { ...state, filter: '', selected: undefined }
-  return partOf === undefined ? START : { ...state, partOf: undefined, selected: `task ${partOf}` }
+  return partOf === undefined
+    ? INITIAL_TOP_STATE
+    : { ...state, partOf: undefined, selected: `task ${partOf}` }
 }
 
 function stepsOf(key: Key, page: number): number | undefined {
@@ -193,16 +195,16 @@ function command(state: TopState, key: Key, view: TopView): Pressed {
     case '/':
       return { state: { ...toMesh(state), isTyping: true } }
     case 't':
-      return { state: { ...START, listsAll: !state.listsAll } }
+      return { state: { ...INITIAL_TOP_STATE, listsAll: !state.listsAll } }
     case 's':
     case 'm':
-      return { state: { ...START, pane: key === 's' ? 'schedules' : 'models' } }
+      return { state: { ...INITIAL_TOP_STATE, pane: key === 's' ? 'schedules' : 'models' } }
     case 'enter':
     case 'right':
       if (machine === undefined && task === undefined)
         return say('select a machine or a task with the arrows first')
       if (view.found?.tasks.some((one) => one === task && one.hasMembers) === true)
-        return { state: { ...START, listsAll: true, partOf: task?.taskId } }
+        return { state: { ...INITIAL_TOP_STATE, listsAll: true, partOf: task?.taskId } }
       return {
         state: { ...state, pane: 'details', scrolled: 0 },
         ...(task && { action: { type: 'details', taskId: task.taskId } }),

@@ -1,9 +1,9 @@
 /** The task rows of `populi top`. */
 
 import { ago, stateColour } from '../../../cli/render/index.ts'
-import { progress, waitingReasons } from '../render/overview.ts'
+import { formatTaskProgress, waitingReasons } from '../render/overview.ts'
 import type { MeshTaskView, OverviewView } from '../spec.ts'
-import { type Line, wrapped } from './spans.ts'
+import { type Line, wrapAtWords } from './spans.ts'
 
 /** A running task takes one line, so that many fit on the screen. */
 export function runningLine(task: MeshTaskView, { node: self }: OverviewView, nowUnixMs: number): Line {
@@ -12,7 +12,7 @@ export function runningLine(task: MeshTaskView, { node: self }: OverviewView, no
   const lease = leaseId === undefined ? '' : `, lease ${leaseId}`
   return [
     [stateColour(task.state), `"${name}"`],
-    ` ${progress(task, nowUnixMs)}`,
+    ` ${formatTaskProgress(task, nowUnixMs)}`,
     ['dim', `  task ${taskId}${lease}${from}`],
   ]
 }
@@ -36,10 +36,10 @@ export function waitingLines(
   const from = typedOn === view.node ? '' : `, from ${typedOn}`
   const first: Line = [
     ['yellow', `"${name}"`],
-    ` ${progress(task, nowUnixMs)}`,
+    ` ${formatTaskProgress(task, nowUnixMs)}`,
     ['dim', `  task ${taskId}${from}`],
   ]
-  const lines = waitingReasons(task, view).flatMap((reason) => wrapped(reason, width - INDENT.length))
+  const lines = waitingReasons(task, view).flatMap((reason) => wrapAtWords(reason, width - INDENT.length))
   return [first, ...lines.map((line) => [INDENT, line])]
 }
 

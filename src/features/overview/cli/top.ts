@@ -21,7 +21,7 @@ export function addTop(cli: Cli, program: Command): void {
         return new LiveTop(cli, view).run()
       }
       // Imported lazily, so that other commands start faster.
-      const [{ wholePicture }, { hasUnicode }, { readModels, readSchedules }] = await Promise.all([
+      const [{ renderTopSnapshot }, { hasUnicode }, { readModels, readSchedules }] = await Promise.all([
         import('./picture.ts'),
         import('./spans.ts'),
         import('./read-lists.ts'),
@@ -35,7 +35,7 @@ export function addTop(cli: Cli, program: Command): void {
       await cli.answer(
         view,
         () =>
-          `${wholePicture({ view: { ...view, ...schedules, ...models }, heardAt: now, now }, size).join('\n')}\n`,
+          `${renderTopSnapshot({ view: { ...view, ...schedules, ...models }, heardAt: now, now }, size).join('\n')}\n`,
       )
     },
   }).option('--once', 'print one snapshot and exit')

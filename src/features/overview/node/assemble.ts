@@ -22,7 +22,7 @@ interface Known {
   readonly told: ReadonlyMap<string, Report>
 }
 
-export function assemble(known: Known): OverviewView {
+export function assembleOverview(known: Known): OverviewView {
   const { now, self, status } = known
   const machines = known.nodes.map((node) => machineOf(node, known))
   return {

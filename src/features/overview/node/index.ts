@@ -1,8 +1,8 @@
-import type { Host, Parts } from '../../../node/index.ts'
+import type { FeatureParts, Host } from '../../../node/index.ts'
 import type { OVERVIEW_CALLS } from '../spec.ts'
 import { MeshOverview } from './mesh-overview.ts'
 
-export function create(host: Host): Parts<typeof OVERVIEW_CALLS> {
+export function create(host: Host): FeatureParts<typeof OVERVIEW_CALLS> {
   const overview = new MeshOverview({ ...host, self: host.identity })
   return {
     handlers: { overview: () => overview.view(host.core), cancelAt: (request) => overview.cancel(request) },

@@ -25,11 +25,11 @@ import {
   type Submitter,
   type Worker,
 } from '../../../node/index.ts'
-import { EMPTY, json, peerRequest, type Rpc } from '../../../node/peers/index.ts'
-import { ADMIN, GIVES, type Rights } from '../../../node/roles/index.ts'
-import { type CancelRequest, type OverviewPart, type OverviewView, partSchema } from '../spec.ts'
-import { assemble, type Report } from './assemble.ts'
-import { ownPart } from './own-part.ts'
+import { EMPTY_BODY, jsonBodyCodec, peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import { ADMIN, type Rights, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
+import { type CancelRequest, type OverviewPart, type OverviewView, overviewPartSchema } from '../spec.ts'
+import { assembleOverview, type Report } from './assemble.ts'
+import { buildLocalOverviewPart } from './own-part.ts'
 import { UsageMeter } from './usage-meter.ts'
 
 const FEATURE: ProtocolFeature = 'overview'
@@ -66,14 +66,14 @@ interface Asked {
 
 /** A rented worker must not learn the names of tasks. */
 const READ_PART = peerRequest('overview.part', {
-  roles: GIVES,
-  input: EMPTY,
-  output: json(partSchema, LIMITS.overviewBytesMax),
+  roles: SUBMITTING_ROLES,
+  input: EMPTY_BODY,
+  output: jsonBodyCodec(overviewPartSchema, LIMITS.overviewBytesMax),
 })
 const CANCEL_TASK = peerRequest('tasks.cancel', {
   roles: ADMIN,
   input: z.object({ task: z.string().max(LIMITS.idBytesMax) }),
-  output: EMPTY,
+  output: EMPTY_BODY,
   audit: ({ task }) => ({ action: 'task.cancel', subject: taskId(task) }),
 })
 
@@ -99,7 +99,7 @@ export class MeshOverview {
     const [status, nodes] = await Promise.all([control.status(), control.nodes(), this.ask()])
     const members = node.membership.members()
     const told = new Map(members.map((member) => [member.nodeId as string, this.reportOf(member)]))
-    return assemble({
+    return assembleOverview({
       now: clock.wall(),
       self: self.nodeId,
       status,
@@ -125,7 +125,7 @@ export class MeshOverview {
   private own(): OverviewPart {
     const { node, gpus, clock, self } = this.init
     const members = node.membership.members().filter((member) => member.self)
-    return ownPart({
+    return buildLocalOverviewPart({
       gpus: gpusOfMesh(members, gpus.facts)[0],
       usage: this.usage.read(clock.now()),
       hourOf: (uuid) => gpus.hours.of(uuid, clock.now()),

@@ -6,7 +6,7 @@
 import { LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
 import type { GpuHour, NodeGpusView } from '../../../node/control/index.ts'
 import { nameOfWork, stateText, toJson } from '../../../node/index.ts'
-import { canPass, type PlacementPlan } from '../../../placement/index.ts'
+import { isTransientReason, type PlacementPlan } from '../../../placement/index.ts'
 import { isFinal, type OfferRecord, type TaskRecord } from '../../../task/index.ts'
 import type { OverviewPart, UsageView } from '../spec.ts'
 
@@ -26,7 +26,7 @@ interface OwnFacts {
   readonly now: UnixMs
 }
 
-export function ownPart(facts: OwnFacts): OverviewPart {
+export function buildLocalOverviewPart(facts: OwnFacts): OverviewPart {
   const { gpus, others = [], driver, cuda, trouble: problem } = facts.gpus ?? { gpus: [] }
   const { now, nameOf, hourOf } = facts
   // Tasks that run come before those that wait, which may be thousands.
@@ -92,7 +92,7 @@ function toldTask(record: TaskRecord, { waiting, now }: OwnFacts): ToldTask {
 /** The nodes that may become eligible for the task, those with the fewest unmet conditions first. */
 const placesOf = ({ verdicts }: PlacementPlan) =>
   verdicts
-    .filter(({ eligible, reasons }) => !eligible && reasons.every(canPass))
+    .filter(({ eligible, reasons }) => !eligible && reasons.every(isTransientReason))
     .toSorted((one, other) => one.conditions.length - other.conditions.length)
     .slice(0, LIMITS.overviewPlacesMax)
     .map(({ nodeId: node, conditions }) => ({ node, conditions }))

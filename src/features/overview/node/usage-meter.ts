@@ -2,7 +2,7 @@
 
 import { statfsSync } from 'node:fs'
 import { cpus, loadavg } from 'node:os'
-import { availableMemoryBytes, quotaTimes, usableCores, usableMemoryBytes } from '../../../os/index.ts'
+import { availableMemoryBytes, readCpuQuotaTimes, usableCores, usableMemoryBytes } from '../../../os/index.ts'
 import type { UsageView } from '../spec.ts'
 
 /** The kernel counts CPU time in steps of 10 ms, so a shorter interval is too coarse. */
@@ -55,7 +55,7 @@ function sampleOfSystem(): CpuSample {
   const cores = cpus().map(({ times }) => times)
   const busyMs = cores.reduce((sum, { user, nice, sys, irq }) => sum + user + nice + sys + irq, 0)
   const totalMs = cores.reduce((sum, { idle }) => sum + idle, busyMs)
-  return { busyMs, totalMs, ...quotaTimes(), load: (loadavg()[0] ?? 0) / (cores.length || 1) }
+  return { busyMs, totalMs, ...readCpuQuotaTimes(), load: (loadavg()[0] ?? 0) / (cores.length || 1) }
 }
 
 function diskOf(path: string): UsageView['disk'] {

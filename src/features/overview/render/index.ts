@@ -1,24 +1,24 @@
 /** Text formatting shared by the dashboard and `populi top`. It also runs in a browser, so it uses no Node.js APIs. */
 
-export { hasEnded, type ListedTask, listedTask, unaskedText } from './listed-task.ts'
+export { formatMissingTasksNotice, hasEnded, type ListedTask, listedTask } from './listed-task.ts'
 export { type ModelsSummary, modelsSummary } from './models.ts'
 export {
-  awayText,
   counted,
-  elsewhereText,
+  filterOverview,
+  findCancelNode,
+  formatNoGpuLabel,
+  formatOfflineStatus,
+  formatRemoteTaskHint,
+  formatTaskProgress,
   type Gpu,
   gib,
   gpuWork,
-  isThere,
+  isMachineOnline,
+  METRICS_STALE_MS,
   machineNotices,
   machineWork,
   memoryText,
-  named,
-  noGpu,
-  OLD_MS,
-  progress,
-  shown,
-  stopsAt,
+  replaceIdsWithNames,
   summaryOf,
   timeSince,
   waitingReasons,

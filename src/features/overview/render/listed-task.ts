@@ -1,7 +1,7 @@
 /** Describes a task of the list of all tasks. Like the overview, it quotes neither command nor error. */
 
 import type { NodeId } from '../../../base/index.ts'
-import type { TaskState, TaskView, Unasked } from '../../../node/control/index.ts'
+import type { TaskState, TaskView, UnqueriedNode } from '../../../node/control/index.ts'
 import type { MeshTaskView } from '../spec.ts'
 import { timeSince } from './overview.ts'
 
@@ -59,5 +59,5 @@ function statusText(task: TaskView): string {
   ].join(' ')
 }
 
-export const unaskedText = ({ node, why }: Unasked): string =>
+export const formatMissingTasksNotice = ({ node, why }: UnqueriedNode): string =>
   `The tasks of ${node} are missing, because ${why}.`

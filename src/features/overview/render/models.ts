@@ -1,6 +1,6 @@
 /** Describes the models of the mesh, each with the machines that have it. */
 
-import { sizeText } from '../../../base/index.ts'
+import { formatSize } from '../../../base/index.ts'
 import type { Span } from '../../../cli/render/index.ts'
 import type { ModelsView, ModelView } from '../../models/spec.ts'
 import { counted } from './overview.ts'
@@ -26,7 +26,7 @@ export function modelsSummary({ enabled, share, urls, models, warnings }: Models
     models: [...Map.groupBy(models, ({ name }) => name)].map(([name, places]) => {
       const bytes = places.find(({ sizeBytes }) => sizeBytes !== undefined)?.sizeBytes
       const servers = new Set(places.map(({ server }) => server))
-      const about = [...(bytes === undefined ? [] : [sizeText(bytes)]), ...servers].join(', ')
+      const about = [...(bytes === undefined ? [] : [formatSize(bytes)]), ...servers].join(', ')
       return { name, about, machines: places.map(placeSpan) }
     }),
     notices: [

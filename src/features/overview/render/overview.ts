@@ -1,22 +1,22 @@
 /** Describes the mesh, its machines and its tasks, with the same wording for `populi top` and the dashboard. */
 
 import { unreachable } from '../../../base/index.ts'
-import { durationText as duration } from '../../../base/values/index.ts'
-import { ago, ordersOf, type Span, shortName } from '../../../cli/render/index.ts'
+import { formatDuration as duration } from '../../../base/values/index.ts'
+import { ago, formatActiveOrders, type Span, shortenGpuName } from '../../../cli/render/index.ts'
 import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
 
 export type Gpu = MeshMachineView['gpus'][number]
 
 /** Older metrics are shown as stale. */
-export const OLD_MS = 5000
+export const METRICS_STALE_MS = 5000
 
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
-export const isThere = ({ self, status }: MeshMachineView): boolean =>
+export const isMachineOnline = ({ self, status }: MeshMachineView): boolean =>
   self || status === 'alive' || status === 'suspect' || status === 'legacy'
 
 /** The machines and tasks that match the filter, in display order. */
-export function shown({ machines, tasks, ended }: OverviewView, filter: string) {
+export function filterOverview({ machines, tasks, ended }: OverviewView, filter: string) {
   const wanted = filter.toLowerCase()
   const has = (...texts: readonly (string | undefined)[]): boolean =>
     texts.some((text) => text?.toLowerCase().includes(wanted) === true)
@@ -35,11 +35,11 @@ export function shown({ machines, tasks, ended }: OverviewView, filter: string) 
 
 /** Such as `3 of 4 machines`, `2 running`. */
 export function summaryOf({ machines, tasks }: OverviewView): readonly string[] {
-  const gpus = machines.filter(isThere).flatMap((machine) => machine.gpus)
+  const gpus = machines.filter(isMachineOnline).flatMap((machine) => machine.gpus)
   const atWork = gpus.filter(({ state }) => state === 'leased' || state === 'shared').length
   const waiting = tasks.filter(({ state }) => state === 'queued').length
   return [
-    `${machines.filter(isThere).length} of ${counted(machines.length, 'machine')}`,
+    `${machines.filter(isMachineOnline).length} of ${counted(machines.length, 'machine')}`,
     ...(gpus.length === 0 ? [] : [`${atWork} of ${counted(gpus.length, 'GPU')} busy`]),
     `${tasks.length - waiting} running`,
     ...(waiting === 0 ? [] : [`${waiting} waiting`]),
@@ -48,21 +48,21 @@ export function summaryOf({ machines, tasks }: OverviewView): readonly string[] 
 
 export const gib = (mib: number): string => (mib / 1024).toFixed(1)
 
-export const noGpu = (machine: MeshMachineView): string | undefined =>
+export const formatNoGpuLabel = (machine: MeshMachineView): string | undefined =>
   machine.others.length > 0 ? 'no usable GPU' : machine.status === 'legacy' ? 'joined over HTTP' : 'no GPU'
 
 export function memoryText({ now, memoryMib, freeMib }: Gpu): string {
   return `${gib(now?.usedMib ?? memoryMib - freeMib)} of ${Math.round(memoryMib / 1024)} GiB`
 }
 
-export function awayText({ status, lastSeenAgoMs, isAsleep }: MeshMachineView): string {
+export function formatOfflineStatus({ status, lastSeenAgoMs, isAsleep }: MeshMachineView): string {
   const seen = lastSeenAgoMs === undefined ? 'not seen lately' : `last seen ${ago(lastSeenAgoMs)}`
   return `${isAsleep ? 'asleep, ' : status === 'left' ? 'has left, ' : ''}${seen}`
 }
 
 /** Says why the machine gets no work, or why little is known about it. */
 export function machineNotices(machine: MeshMachineView): readonly Span[] {
-  const orders = ordersOf(machine)
+  const orders = formatActiveOrders(machine)
   return [
     ...(machine.status === 'suspect' ? [['yellow', 'does not answer'] as const] : []),
     ...(orders === undefined ? [] : [['yellow', orders] as const]),
@@ -72,7 +72,7 @@ export function machineNotices(machine: MeshMachineView): readonly Span[] {
 
 function staleness({ figures }: MeshMachineView): readonly Span[] {
   const { from, ageMs = 0, silence } = figures
-  if (from === 'told' && ageMs >= OLD_MS) return [['yellow', `metrics are ${duration(ageMs)} old`]]
+  if (from === 'told' && ageMs >= METRICS_STALE_MS) return [['yellow', `metrics are ${duration(ageMs)} old`]]
   if (silence === 'too_many') return [['dim', 'was not asked for its load']]
   return silence === 'older_version' ? [['dim', 'needs an update to tell its load']] : []
 }
@@ -110,7 +110,7 @@ export const timeSince = (atUnixMs: number, nowUnixMs: number): string =>
   duration(Math.max(1, Math.floor((nowUnixMs - atUnixMs) / 1000)) * 1000)
 
 /** The status text that is shown after the task's name. */
-export function progress(
+export function formatTaskProgress(
   { state, node: known, submitter, waits, sinceUnixMs }: MeshTaskView,
   nowUnixMs: number,
 ): string {
@@ -143,7 +143,7 @@ export function waitingReasons({ waits, now }: MeshTaskView, view: OverviewView)
   const places = (waits?.places ?? []).map(
     ({ node, conditions }, at) => `${at === 0 ? '' : 'or '}on ${node}: ${conditions.join('; ')}`,
   )
-  return (places.length === 0 ? [now] : places).map((reason) => named(reason, view))
+  return (places.length === 0 ? [now] : places).map((reason) => replaceIdsWithNames(reason, view))
 }
 
 function turnText(ahead: number): string {
@@ -152,7 +152,7 @@ function turnText(ahead: number): string {
 }
 
 /** Replaces task ids and GPU uuids with the names that people know. */
-export const named = (text: string, { tasks, machines }: OverviewView): string =>
+export const replaceIdsWithNames = (text: string, { tasks, machines }: OverviewView): string =>
   text.replace(/\btask (\d+)|\bGPU-[\da-f-]+/g, (number, id: string | undefined) => {
     if (id === undefined) return gpuName(number, machines) ?? number
     const task = tasks.find(({ taskId }) => taskId === id)
@@ -164,18 +164,18 @@ function gpuName(start: string, machines: OverviewView['machines']): string | un
   const isMeant = ({ uuid }: Gpu): boolean => uuid.startsWith(start)
   const { gpus = [] } = machines.find((machine) => machine.gpus.some(isMeant)) ?? {}
   const { name = '' } = gpus.find(isMeant) ?? {}
-  return gpus.filter((gpu) => gpu.name === name).length === 1 ? `the ${shortName(name)}` : undefined
+  return gpus.filter((gpu) => gpu.name === name).length === 1 ? `the ${shortenGpuName(name)}` : undefined
 }
 
 /**
  * The remote submitter to send a cancel to, which also works with version 0.2. `undefined`: cancel through this node, which finds the
  * worker if the submitter is unreachable.
  */
-export const stopsAt = ({ submitter }: MeshTaskView, { machines }: OverviewView): string | undefined =>
-  machines.find((one) => one.nodeId === submitter && !one.self && isThere(one))?.nodeId
+export const findCancelNode = ({ submitter }: MeshTaskView, { machines }: OverviewView): string | undefined =>
+  machines.find((one) => one.nodeId === submitter && !one.self && isMachineOnline(one))?.nodeId
 
 /** The message for a listed task whose details only its submitter has. Returns `undefined` for other errors. */
-export function elsewhereText(
+export function formatRemoteTaskHint(
   { taskId, submitter }: MeshTaskView,
   code: string | undefined,
 ): string | undefined {

@@ -1,6 +1,6 @@
 /** Describes schedules with their next and last runs. Like the overview, it quotes neither command nor error. */
 
-import { durationText as duration } from '../../../base/values/index.ts'
+import { formatDuration as duration } from '../../../base/values/index.ts'
 import { ago, type Colour, stateColour } from '../../../cli/render/index.ts'
 import type { ScheduleRunView, ScheduleView } from '../../schedules/spec.ts'
 

@@ -1,6 +1,6 @@
 /** Describes the CPU, memory and disk of a machine. */
 
-import { MiB, sizeText } from '../../../base/index.ts'
+import { formatSize, MiB } from '../../../base/index.ts'
 import type { MeshMachineView } from '../spec.ts'
 import { counted, gib } from './overview.ts'
 
@@ -29,7 +29,7 @@ export function metersOf({ usage, cores, freeMemoryBytes }: MeshMachineView): re
     { name: 'CPU', text: `${cpuPercent} % of ${counted(usage.cores, 'core')}`, used: cpuPercent / 100 },
     { name: 'RAM', text: memoryText, ...fillOf(memory) },
   )
-  if (disk) meters.push({ name: 'Disk', text: `${sizeText(disk.freeBytes)} free`, ...fillOf(disk) })
+  if (disk) meters.push({ name: 'Disk', text: `${formatSize(disk.freeBytes)} free`, ...fillOf(disk) })
   return meters
 }
 

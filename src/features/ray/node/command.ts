@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { CodedError, LIMITS, type Resources } from '../../../base/index.ts'
 import type { Command } from '../../../task/index.ts'
-import { LAUNCHER } from '../spec.ts'
+import { RAY_LAUNCHER_VARIABLE } from '../spec.ts'
 
 /** Read at the start, because an update may replace the file while the node runs. */
 const RAY_LAUNCHER = readFileSync(new URL('./launcher.py', import.meta.url), 'utf8')
-const LOAD_LAUNCHER = `import os; exec(os.environ["${LAUNCHER}"])`
+const LOAD_LAUNCHER = `import os; exec(os.environ["${RAY_LAUNCHER_VARIABLE}"])`
 
 /** `NAME run PROGRAM` starts a program in the environment of a project. */
 const RUNNERS = new Set(['uv', 'poetry', 'pdm', 'pipenv', 'pixi', 'conda', 'mamba', 'micromamba'])
@@ -37,7 +37,7 @@ interface Parts {
 }
 
 /** @throws CodedError `task.ray_program_unclear` */
-export function rayParts(argv: readonly string[]): Parts {
+export function splitRayCommand(argv: readonly string[]): Parts {
   const [program = '', verb, ...rest] = argv
   if (isPython(program)) return { python: [program], command: argv }
   if (!RUNNERS.has(nameOf(program)) || verb !== 'run')
@@ -67,10 +67,10 @@ export function rayCommand(command: Command, node: string, resources: Resources 
     memoryBytes: mib && mib * 2 ** 20,
     objectStoreBytes: mib && Math.max(OBJECT_STORE_MIB_MIN, Math.floor(mib * OBJECT_STORE_SHARE)) * 2 ** 20,
   }
-  const parts = rayParts(command.argv)
+  const parts = splitRayCommand(command.argv)
   return {
     ...command,
     argv: [...parts.python, '-c', LOAD_LAUNCHER, JSON.stringify(settings), ...parts.command],
-    env: { ...command.env, [LAUNCHER]: RAY_LAUNCHER },
+    env: { ...command.env, [RAY_LAUNCHER_VARIABLE]: RAY_LAUNCHER },
   }
 }

@@ -1,14 +1,14 @@
 import { randomBytes } from 'node:crypto'
 import { CodedError, LAUNCHER_TOKEN } from '../../../base/index.ts'
-import type { Parts } from '../../../node/index.ts'
-import { rayCommand, rayParts } from './command.ts'
+import type { FeatureParts } from '../../../node/index.ts'
+import { rayCommand, splitRayCommand } from './command.ts'
 
-export const create = (): Parts => ({
+export const create = (): FeatureParts => ({
   handlers: {},
   admit: (request) => {
     if (request.ray !== true) return request
     if (request.machines === undefined) throw new CodedError('task.ray_needs_machines')
-    rayParts(request.argv)
+    splitRayCommand(request.argv)
     return {
       ...request,
       secrets: { ...request.secrets, [LAUNCHER_TOKEN]: '' },

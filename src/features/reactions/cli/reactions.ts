@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { LIMITS } from '../../../base/index.ts'
-import { durationText as duration } from '../../../base/values/index.ts'
+import { formatDuration as duration } from '../../../base/values/index.ts'
 import { addCommand, type Cli, durationOption, sinceOption } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
 import { REACTIONS_CALLS } from '../spec.ts'

@@ -1,5 +1,5 @@
 /** Prints rules, channels, and what the rules would have done with past events. */
-import { momentText as moment } from '../../../base/values/index.ts'
+import { formatLocalTime as moment } from '../../../base/values/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { type Column, printable, renderFields, renderTable } from '../../../cli/render/index.ts'
 import type { ReactionsView, ReplayView } from '../spec.ts'

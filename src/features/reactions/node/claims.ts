@@ -8,8 +8,8 @@ import { z } from 'zod'
 import type { Clock, PeerId } from '../../../base/index.ts'
 import { type Scheduler, sleep } from '../../../node/index.ts'
 import { peerRequest, type Rpc } from '../../../node/peers/index.ts'
-import { GIVES } from '../../../node/roles/index.ts'
-import { remember } from './memory.ts'
+import { SUBMITTING_ROLES } from '../../../node/roles/index.ts'
+import { setBoundedEntry } from './memory.ts'
 import { DIGEST_CHARS } from './rule.ts'
 
 const ANSWER_MS_MAX = 2000
@@ -31,7 +31,7 @@ const grantSchema = z.object({ to: z.string(), atUnixMs: z.number() })
 export const grantsSchema = z.array(z.tuple([z.string(), grantSchema]))
 
 const CLAIM = peerRequest('reactions.claim', {
-  roles: GIVES,
+  roles: SUBMITTING_ROLES,
   input: claimSchema,
   output: z.object({ isGranted: z.boolean() }),
 })
@@ -97,7 +97,7 @@ export class Claims {
     const known = this.grants.get(key)
     const holds = known !== undefined && (isUnique || atUnixMs - known.atUnixMs < ALIKE_MS)
     if (holds && known.to !== to) return false
-    remember(this.grants, key, { to, atUnixMs })
+    setBoundedEntry(this.grants, key, { to, atUnixMs })
     this.init.onChanged()
     return true
   }

@@ -1,18 +1,18 @@
 /** Carries out verdicts: posts messages, speaks, starts commands and gives orders. It counts them, and records them in the audit log. */
 
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
-import { durationText } from '../../../base/values/index.ts'
+import { formatDuration } from '../../../base/values/index.ts'
 import type { CoreClient } from '../../../node/control/index.ts'
 import { type Audit, CAUSED_BY_VARIABLE } from '../../../node/index.ts'
 import type { Claim } from './claims.ts'
-import { type Message, variablesOf } from './deliver.ts'
+import { buildEventEnv, type Message } from './deliver.ts'
 import { RULE_OUTCOMES, type Verdict } from './judge.ts'
-import { Tally } from './memory.ts'
+import { OutcomeTally } from './memory.ts'
 import type { Notification } from './outbox.ts'
-import { publicPart } from './relay.ts'
-import { type Act, type Argv, type Channel, digestOf, type RuleSet } from './rule.ts'
+import { redactRuleEvent } from './relay.ts'
+import { type Argv, type Channel, digestOf, type RuleAction, type RuleSet } from './rule.ts'
 import { causesOf, identityOf, isFault, orderReasonOf } from './rule-event.ts'
-import { textOf } from './wording.ts'
+import { describeRuleEvent } from './wording.ts'
 
 interface DeedsInit {
   readonly self: string
@@ -25,9 +25,9 @@ interface DeedsInit {
   readonly wins: (claim: Claim) => Promise<boolean>
 }
 
-export class Deeds {
+export class RuleActionRunner {
   /** `failed` counts speech, commands and orders. */
-  readonly tally = new Tally([...RULE_OUTCOMES, 'failed'])
+  readonly tally = new OutcomeTally([...RULE_OUTCOMES, 'failed'])
   private readonly init: DeedsInit
   /** Actions run one at a time, in the order of the rules' priorities. */
   private acting: Promise<void> = Promise.resolve()
@@ -43,7 +43,12 @@ export class Deeds {
     this.tally.add(rule.name, outcome)
     const who = `rule ${rule.name}`
     if (outcome === 'watched')
-      this.init.audit.record({ who, action: 'rule.watch', subject: textOf(event), isFrequent: true })
+      this.init.audit.record({
+        who,
+        action: 'rule.watch',
+        subject: describeRuleEvent(event),
+        isFrequent: true,
+      })
     else if (outcome === 'flood') this.reportFlood(verdict, set)
     else if (outcome === 'fired') this.fire(verdict, set)
   }
@@ -52,7 +57,7 @@ export class Deeds {
     const { rule, news: event } = verdict
     const { key, isUnique } = identityOf(event)
     const id = digestOf(rule.id, key, isUnique ? 0 : event.atUnixMs)
-    const message = { id, text: textOf(event), rule: rule.name, event: publicPart(event) }
+    const message = { id, text: describeRuleEvent(event), rule: rule.name, event: redactRuleEvent(event) }
     // `lasts` is part of the key, so that a second rule can send a later reminder about the same fault.
     const claim = {
       key: digestOf(key, rule.lastsMs),
@@ -88,7 +93,7 @@ export class Deeds {
   /** Announces that a rule was muted, so that silence does not suggest that all is well. Uses the rule's channels, or else those of the other rules. */
   private reportFlood({ rule, atUnixMs }: Verdict, { rules, channels }: RuleSet): void {
     const { self, audit } = this.init
-    const span = durationText(LIMITS.ruleFloodMuteMs)
+    const span = formatDuration(LIMITS.ruleFloodMuteMs)
     const text = `The rule ${rule.name} of ${self} is muted for ${span}, because it has fired more than ${LIMITS.ruleFiringsPerMinuteMax} times in a minute. To end this, run: populi reactions unmute`
     audit.record({ who: `rule ${rule.name}`, action: 'rules.mute', subject: span })
     const notifying = rule.notify.length > 0 ? [rule] : rules.filter(({ watch }) => !watch)
@@ -116,11 +121,11 @@ export class Deeds {
       })
   }
 
-  private async act(act: Act, { rule, news: event }: Verdict, message: Message): Promise<void> {
+  private async act(act: RuleAction, { rule, news: event }: Verdict, message: Message): Promise<void> {
     const control = this.init.controlFor(`rule ${rule.name}`)
     const causes = [...causesOf(event), rule.name]
     if (act.type === 'run') {
-      const env = { ...variablesOf(message), [CAUSED_BY_VARIABLE]: causes.join(' ') }
+      const env = { ...buildEventEnv(message), [CAUSED_BY_VARIABLE]: causes.join(' ') }
       await control.submit({
         name: rule.name,
         argv: act.command,

@@ -5,9 +5,9 @@ import type { IncomingMessage } from 'node:http'
 import { homedir } from 'node:os'
 import { z } from 'zod'
 import { CodedError, describeFileError, isSecretVariable, LIMITS, unreachable } from '../../../base/index.ts'
-import { durationText } from '../../../base/values/index.ts'
+import { formatDuration } from '../../../base/values/index.ts'
 import { absent } from '../../../node/control/index.ts'
-import { requestOutside, toJson } from '../../../node/index.ts'
+import { requestExternalUrl, toJson } from '../../../node/index.ts'
 import { isMacos, isOutsideMacDesktop } from '../../../os/index.ts'
 import type { Argv, Channel } from './rule.ts'
 import { ruleEventSchema } from './rule-event.ts'
@@ -15,7 +15,7 @@ import { ruleEventSchema } from './rule-event.ts'
 const TITLE = 'Populi'
 /** HTTP statuses that reject a message permanently. */
 const FINAL_STATUSES = [400, 413, 422]
-const TOO_SLOW = `it has not finished within ${durationText(LIMITS.noticeSendMsMax)}`
+const TOO_SLOW = `it has not finished within ${formatDuration(LIMITS.noticeSendMsMax)}`
 
 export const messageSchema = z.object({
   /** The same in each attempt, so that a receiver can drop a duplicate. */
@@ -83,7 +83,7 @@ function desktopCommand(text: string): readonly [string, ...string[]] {
 }
 
 /** The environment variables that describe the event to a command. */
-export function variablesOf({ text, rule, event }: Message): Readonly<Record<string, string>> {
+export function buildEventEnv({ text, rule, event }: Message): Readonly<Record<string, string>> {
   const values = {
     POPULI_MESSAGE: text,
     POPULI_RULE: rule,
@@ -106,7 +106,7 @@ async function post(to: Extract<Channel, { url: string }>, body: object, signal:
   }
   // `fetch` is avoided because its first call loads megabytes of code, which would delay the first message.
   const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-    requestOutside(new URL(url), { method: 'POST', headers, signal }, resolve)
+    requestExternalUrl(new URL(url), { method: 'POST', headers, signal }, resolve)
       .on('error', reject)
       .end(toJson(body))
   }).catch((thrown: unknown) => {
@@ -179,7 +179,7 @@ function execute(
   signal: AbortSignal,
 ): Promise<void> {
   const inherited = Object.entries(process.env).filter(([name]) => !isSecretVariable(name))
-  const env = { ...Object.fromEntries(inherited), ...variablesOf(message) }
+  const env = { ...Object.fromEntries(inherited), ...buildEventEnv(message) }
   return new Promise((resolve, reject) => {
     const fail = (why: string): void => reject(new CodedError('notify.failed', { channel, why }))
     // The output is dropped, because programs such as curl repeat their secret arguments in it.

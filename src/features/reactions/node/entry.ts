@@ -1,10 +1,10 @@
 /** Reads the fields of one rule or channel in `populi.toml`. Its errors name the line. */
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import {
-  acceptedBy,
-  nearest,
+  describeAcceptedValues,
+  findClosestWord,
+  formatValueForError,
   Refused,
-  shownText,
   type ValueKind,
   wordKind,
 } from '../../../base/values/index.ts'
@@ -16,36 +16,39 @@ type Table = Readonly<Record<string, unknown>>
 const isTable = (value: unknown): value is Table =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
-export const NAME: ValueKind<string> = wordKind('up to 40 letters, digits, dots, - and _', (text) => {
-  if (/^[\p{L}\p{N}][\p{L}\p{M}\p{N}._-]{0,39}$/u.test(text)) return text
-  return new Refused(text.includes(' ') ? 'write - instead of a space' : undefined)
-})
+export const ENTRY_NAME_KIND: ValueKind<string> = wordKind(
+  'up to 40 letters, digits, dots, - and _',
+  (text) => {
+    if (/^[\p{L}\p{N}][\p{L}\p{M}\p{N}._-]{0,39}$/u.test(text)) return text
+    return new Refused(text.includes(' ') ? 'write - instead of a space' : undefined)
+  },
+)
 
-export const COMMAND: ValueKind<Argv> = {
+export const ENTRY_COMMAND_KIND: ValueKind<Argv> = {
   accepts: 'a line for the shell, or a list such as ["program", "argument"]',
   isConfidential: true,
   read(given) {
     if (typeof given === 'string')
-      return given.trim() === '' ? new Refused() : COMMAND.read(['sh', '-c', given])
+      return given.trim() === '' ? new Refused() : ENTRY_COMMAND_KIND.read(['sh', '-c', given])
     if (!Array.isArray(given) || given.some((word) => typeof word === 'object')) return new Refused()
     const [program = '', ...rest] = given.map(String)
     return program === '' || given.join().includes('\0') ? new Refused() : [program, ...rest]
   },
 }
 
-export class Entry {
+export class TomlTableReader {
   private readonly table: Table
   private readonly placeOf: (key: string | undefined) => string
 
-  private constructor(table: Table, placeOf: Entry['placeOf']) {
+  private constructor(table: Table, placeOf: TomlTableReader['placeOf']) {
     this.table = table
     this.placeOf = placeOf
   }
 
   /** The tables `[[name]]` of the file, or its one table `[name]`. */
-  static allOf(file: TomlFile, name: string): readonly Entry[] {
+  static allOf(file: TomlFile, name: string): readonly TomlTableReader[] {
     return [file.values.get(name) ?? []].flat().map((table: unknown, index) => {
-      const entry = new Entry(isTable(table) ? table : {}, (key) => placeOf(file, name, index, key))
+      const entry = new TomlTableReader(isTable(table) ? table : {}, (key) => placeOf(file, name, index, key))
       if (!isTable(table))
         throw entry.invalid(undefined, `expected a table that begins with the line [[${name}]]`)
       if (index >= LIMITS.rulesMax)
@@ -65,7 +68,7 @@ export class Entry {
   allow(keys: readonly string[]): void {
     const unknown = Object.keys(this.table).find((key) => !keys.includes(key))
     if (unknown === undefined) return
-    const meant = nearest(unknown, keys)
+    const meant = findClosestWord(unknown, keys)
     // TOML counts a setting at the end of the file as a part of the last table.
     const misplaced = isTable(this.table[unknown])
       ? ' (settings belong above the first line in square brackets)'
@@ -82,13 +85,13 @@ export class Entry {
     if (!this.has(key)) throw this.invalid(undefined, `${key} is missing: expected ${kind.accepts}`)
     const value = kind.read(this.table[key])
     if (!(value instanceof Refused)) return value
-    const got = kind.isConfidential === true ? '' : ` "${shownText(this.table[key])}"`
-    throw this.invalid(key, `invalid ${key}${got}: expected ${acceptedBy(kind, value)}`)
+    const got = kind.isConfidential === true ? '' : ` "${formatValueForError(this.table[key])}"`
+    throw this.invalid(key, `invalid ${key}${got}: expected ${describeAcceptedValues(kind, value)}`)
   }
 
-  inner(key: string, accepts: string): Entry {
+  inner(key: string, accepts: string): TomlTableReader {
     const table = this.required(key, { accepts, read: (given) => (isTable(given) ? given : new Refused()) })
-    return new Entry(table, (inner) => this.placeOf(inner ?? key))
+    return new TomlTableReader(table, (inner) => this.placeOf(inner ?? key))
   }
 }
 

@@ -1,14 +1,14 @@
 /** Connects the rules of `populi.toml` with the parts of the node that they watch and use. */
 
 import { CORE_CALLS } from '../../../node/control/index.ts'
-import type { Host, Parts } from '../../../node/index.ts'
+import type { FeatureParts, Host } from '../../../node/index.ts'
 import { hasBattery } from '../../../os/index.ts'
 import type { REACTIONS_CALLS } from '../spec.ts'
 import { Reactions, type ReactionsInit } from './reactions.ts'
 import { RuleControl } from './rule-control.ts'
-import { ruleFamilies } from './rule-series.ts'
+import { buildRuleMetrics } from './rule-series.ts'
 
-export function create(host: Host): Parts<typeof REACTIONS_CALLS, Reactions> {
+export function create(host: Host): FeatureParts<typeof REACTIONS_CALLS, Reactions> {
   const { node, control } = host
   const { deviceClass } = host.config
   const init: ReactionsInit = {
@@ -35,6 +35,6 @@ export function create(host: Host): Parts<typeof REACTIONS_CALLS, Reactions> {
     },
     recordFields: () => reactions.recordFields,
     warnings: () => rules.warnings(),
-    metrics: () => ruleFamilies(rules.view()),
+    metrics: () => buildRuleMetrics(rules.view()),
   }
 }

@@ -5,17 +5,17 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
-import { marksSchema, remember } from './memory.ts'
+import { setBoundedEntry, timestampEntriesSchema } from './memory.ts'
 import type { Rule } from './rule.ts'
 import {
   causesOf,
+  END_EVENTS_BY_FAULT,
   ENDS_OF_FAULTS,
-  FAULTS,
   identityOf,
+  isConnectivityFault,
   isFault,
-  isLoss,
   RECOVERIES,
-  RELAYED,
+  RELAYED_EVENT_TYPES,
   type RuleEvent,
   ruleEventSchema,
   SCHEDULE_ENDS,
@@ -69,15 +69,15 @@ type Wait = z.infer<typeof waitSchema>
 
 export const judgeStateSchema = z.object({
   waits: z.array(z.tuple([z.string(), waitSchema])),
-  cooldowns: marksSchema,
-  told: marksSchema,
-  seen: marksSchema,
+  cooldowns: timestampEntriesSchema,
+  told: timestampEntriesSchema,
+  seen: timestampEntriesSchema,
   mutedUntilUnixMs: z.number(),
-  floods: marksSchema.optional(),
+  floods: timestampEntriesSchema.optional(),
 })
 type JudgeState = z.infer<typeof judgeStateSchema>
 
-export class Judge {
+export class RuleJudge {
   private mutedUntilUnixMs: number
   private rules: readonly Rule[] = []
   private readonly around: Surroundings
@@ -169,7 +169,7 @@ export class Judge {
   /** A laptop that sees no other machine has probably left the network, so its connectivity faults wait until it has been back for a while. */
   private holds(wait: Wait, now: number): boolean {
     const { around } = this
-    const isCutOff = isLoss(wait.news.type) && around.isLaptop(around.self) && around.isAlone()
+    const isCutOff = isConnectivityFault(wait.news.type) && around.isLaptop(around.self) && around.isAlone()
     if (!isCutOff && !wait.wasCutOff) return false
     wait.wasCutOff = isCutOff
     wait.dueUnixMs = now + SETTLE_MS
@@ -211,27 +211,28 @@ export class Judge {
     if (dueUnixMs <= now) return this.fire(rule, event, now)
     const key = keyOf(rule, event.type, event)
     if (!this.waits.has(key))
-      remember(this.waits, key, { rule: rule.id, news: event, dueUnixMs, wasCutOff: false })
+      setBoundedEntry(this.waits, key, { rule: rule.id, news: event, dueUnixMs, wasCutOff: false })
     return undefined
   }
 
   private isRepeated(rule: Rule, event: RuleEvent, now: number): boolean {
-    if (!RELAYED.includes(event.type)) return false
+    if (!RELAYED_EVENT_TYPES.includes(event.type)) return false
     const key = `${rule.id} ${identityOf(event).key}`
     const isKnown = this.seen.has(key)
-    remember(this.seen, key, now)
+    setBoundedEntry(this.seen, key, now)
     return isKnown
   }
 
   private isLaptopSleep({ type, node }: RuleEvent): boolean {
-    const comesOrGoes = /^(member|link):/.test(type) && (isLoss(type) || RECOVERIES.includes(type))
+    const comesOrGoes =
+      /^(member|link):/.test(type) && (isConnectivityFault(type) || RECOVERIES.includes(type))
     return comesOrGoes && node !== undefined && this.around.isLaptop(node)
   }
 
   private dueOf({ lastsMs }: Rule, { type }: RuleEvent, now: number): number {
     if (!isFault(type)) return now
     const mayBeAway = now < this.settledUnixMs || this.around.isLaptop(this.around.self)
-    return now + Math.max(lastsMs, isLoss(type) && mayBeAway ? SETTLE_MS : 0)
+    return now + Math.max(lastsMs, isConnectivityFault(type) && mayBeAway ? SETTLE_MS : 0)
   }
 
   private fire(rule: Rule, event: RuleEvent, now: number): Verdict['outcome'] {
@@ -245,20 +246,26 @@ export class Judge {
     if (outcome === 'muted' || outcome === 'flood') {
       const dueUnixMs = Math.max(this.mutedUntilUnixMs, this.floods.get(rule.id) ?? 0)
       if (isFault(event.type))
-        remember(this.waits, key, { rule: rule.id, news: event, dueUnixMs, wasCutOff: false, isMuted: true })
+        setBoundedEntry(this.waits, key, {
+          rule: rule.id,
+          news: event,
+          dueUnixMs,
+          wasCutOff: false,
+          isMuted: true,
+        })
       return outcome
     }
-    if (rule.cooldownMs > 0) remember(this.cooldowns, key, now)
-    if (isFault(event.type)) remember(this.told, key, now)
+    if (rule.cooldownMs > 0) setBoundedEntry(this.cooldowns, key, now)
+    if (isFault(event.type)) setBoundedEntry(this.told, key, now)
     return outcome
   }
 
   private admit(rule: Rule, now: number): 'fired' | 'muted' | 'flood' {
     if ((this.mutedUntil(now) ?? this.floodedUntil(rule, now)) !== undefined) return 'muted'
     const firings = [...(this.firings.get(rule.id) ?? []).filter((at) => Math.abs(now - at) < MINUTE_MS), now]
-    remember(this.firings, rule.id, firings)
+    setBoundedEntry(this.firings, rule.id, firings)
     if (firings.length <= LIMITS.ruleFiringsPerMinuteMax) return 'fired'
-    remember(this.floods, rule.id, now + LIMITS.ruleFloodMuteMs)
+    setBoundedEntry(this.floods, rule.id, now + LIMITS.ruleFloodMuteMs)
     return 'flood'
   }
 }
@@ -268,28 +275,32 @@ function isToldByItsArray({ acts, nodes, reasons, tasks }: Rule, { type, detail 
   if (detail['arrayIndex'] === undefined || !TASK_ENDS.includes(type) || type === 'task:fallback')
     return false
   const arrayName = String(detail['name']).replace(/\[\d+\]$/, '')
-  return acts.length + nodes.length + reasons.length === 0 && allows(tasks, arrayName)
+  return acts.length + nodes.length + reasons.length === 0 && matchesRuleFilter(tasks, arrayName)
 }
 
 const keyOf = ({ id }: Rule, type: string, event: RuleEvent): string => `${id} ${type} ${subjectOf(event)}`
 
 const faultsEndedBy = (rule: Rule, event: RuleEvent): readonly string[] =>
   ENDS_OF_FAULTS.has(event.type)
-    ? rule.on.filter((type) => FAULTS[type]?.includes(event.type)).map((type) => keyOf(rule, type, event))
+    ? rule.on
+        .filter((type) => END_EVENTS_BY_FAULT[type]?.includes(event.type))
+        .map((type) => keyOf(rule, type, event))
     : []
 
 function matches(
   { nodes, tasks, reasons, ranLongerThanMs }: Rule,
   { type, node, reason, detail }: RuleEvent,
 ): boolean {
-  if (!allows(nodes, node) || !allows(reasons, reason)) return false
-  if (SCHEDULE_ENDS.includes(type)) return allows(tasks, detail['schedule']?.toString())
+  if (!matchesRuleFilter(nodes, node) || !matchesRuleFilter(reasons, reason)) return false
+  if (SCHEDULE_ENDS.includes(type)) return matchesRuleFilter(tasks, detail['schedule']?.toString())
   if (!TASK_ENDS.includes(type)) return true
-  return allows(tasks, detail['name']?.toString()) && Number(detail['ranMs'] ?? 0) >= ranLongerThanMs
+  return (
+    matchesRuleFilter(tasks, detail['name']?.toString()) && Number(detail['ranMs'] ?? 0) >= ranLongerThanMs
+  )
 }
 
 /** Matching ignores case, and a trailing `*` is a wildcard. */
-export function allows(patterns: readonly string[], value: string | undefined): boolean {
+export function matchesRuleFilter(patterns: readonly string[], value: string | undefined): boolean {
   const fits = (pattern: string, text: string): boolean =>
     pattern.endsWith('*') ? text.startsWith(pattern.slice(0, -1)) : text === pattern
   if (patterns.length === 0) return true
@@ -299,14 +310,14 @@ export function allows(patterns: readonly string[], value: string | undefined): 
 const GONE = ['member:suspect', 'member:dead', 'member:left', 'member:removed']
 
 /** The verdicts of `rules` on past events, up to `now`. */
-export function replay(
+export function replayRuleEvents(
   rules: readonly Rule[],
   events: readonly RuleEvent[],
   around: Omit<Surroundings, 'isAlone'> & { readonly others: readonly string[] },
   now: number,
 ): readonly Verdict[] {
   const alive = new Set(around.others)
-  const judge = new Judge({ ...around, isAlone: () => alive.size === 0 })
+  const judge = new RuleJudge({ ...around, isAlone: () => alive.size === 0 })
   const verdicts: Verdict[] = []
   const passUntil = (end: number): void => {
     for (let due = judge.dueUnixMs; due !== undefined && due <= end; due = judge.dueUnixMs)

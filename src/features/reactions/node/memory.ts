@@ -1,10 +1,10 @@
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 
-export const marksSchema = z.array(z.tuple([z.string(), z.number()]))
+export const timestampEntriesSchema = z.array(z.tuple([z.string(), z.number()]))
 
 /** Sets `key` as the newest entry, and forgets the oldest one at the limit. */
-export function remember<Value>(map: Map<string, Value>, key: string, value: Value): void {
+export function setBoundedEntry<Value>(map: Map<string, Value>, key: string, value: Value): void {
   map.delete(key)
   map.set(key, value)
   const [oldest] = map.keys()
@@ -12,7 +12,7 @@ export function remember<Value>(map: Map<string, Value>, key: string, value: Val
 }
 
 /** Counts outcomes per rule or channel name. */
-export class Tally<Outcome extends string> {
+export class OutcomeTally<Outcome extends string> {
   private readonly counts = new Map<string, number>()
   private readonly outcomes: readonly Outcome[]
 
@@ -22,7 +22,7 @@ export class Tally<Outcome extends string> {
 
   add(name: string, outcome: Outcome): void {
     const key = `${outcome} ${name}`
-    remember(this.counts, key, (this.counts.get(key) ?? 0) + 1)
+    setBoundedEntry(this.counts, key, (this.counts.get(key) ?? 0) + 1)
   }
 
   /** Includes zero counts, because Prometheus misses the first increase of a series that it has not seen before. */

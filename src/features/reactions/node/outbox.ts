@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import { type Clock, type CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
-import { durationText } from '../../../base/values/index.ts'
+import { formatDuration } from '../../../base/values/index.ts'
 import { absent } from '../../../node/control/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { type Claim, claimSchema } from './claims.ts'
@@ -127,7 +127,7 @@ export class Outbox {
     if (claim !== undefined && !(await wins(claim))) return this.remove(mail, 'elsewhere')
     if (this.isStopped) return false
     mail.claim = undefined
-    const age = ageMs < FRESH_MS ? '' : ` That was ${durationText(ageMs)} ago.`
+    const age = ageMs < FRESH_MS ? '' : ` That was ${formatDuration(ageMs)} ago.`
     try {
       await deliver(channel, { ...message, text: message.text + age })
       lane.problem = undefined

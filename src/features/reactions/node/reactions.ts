@@ -13,7 +13,7 @@ import type { MemberView, NodeRecord } from '../../../membership/index.ts'
 import type { CoreClient } from '../../../node/control/index.ts'
 import {
   type Audit,
-  EndingScheduler,
+  CancellableScheduler,
   type EventLog,
   type MemberRegistry,
   type Scheduler,
@@ -23,10 +23,10 @@ import {
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 import { Claims } from './claims.ts'
-import { Deeds } from './deeds.ts'
+import { RuleActionRunner } from './deeds.ts'
 import { deliver, type Message } from './deliver.ts'
-import { Judge, type Verdict } from './judge.ts'
-import { Tally } from './memory.ts'
+import { RuleJudge, type Verdict } from './judge.ts'
+import { OutcomeTally } from './memory.ts'
 import { MESSAGE_OUTCOMES, type Notification, Outbox } from './outbox.ts'
 import { Relay, subscriptionsOf } from './relay.ts'
 import { type Channel, NO_RULES, type RuleSet } from './rule.ts'
@@ -60,11 +60,11 @@ export interface ReactionsInit {
 export class Reactions {
   set: RuleSet = NO_RULES
   readonly outbox: Outbox
-  readonly deeds: Deeds
-  readonly messageTally = new Tally(MESSAGE_OUTCOMES)
+  readonly deeds: RuleActionRunner
+  readonly messageTally = new OutcomeTally(MESSAGE_OUTCOMES)
   private readonly init: ReactionsInit
-  private readonly scheduler: EndingScheduler
-  private readonly judge: Judge
+  private readonly scheduler: CancellableScheduler
+  private readonly judge: RuleJudge
   private readonly claims: Claims
   private readonly state: SavedState
   private readonly sinceUnixMs: UnixMs
@@ -76,7 +76,7 @@ export class Reactions {
   constructor(init: ReactionsInit) {
     this.init = init
     this.sinceUnixMs = init.clock.wall()
-    this.scheduler = new EndingScheduler(init.scheduler)
+    this.scheduler = new CancellableScheduler(init.scheduler)
     const parts = { ...init, scheduler: this.scheduler, self: init.identity.nodeId, deliver: this.deliver }
     this.state = new SavedState({
       ...parts,
@@ -87,7 +87,7 @@ export class Reactions {
       }),
     })
     const saved = this.state.load()
-    this.judge = new Judge(
+    this.judge = new RuleJudge(
       { self: parts.self, isLaptop: this.isLaptop, isAlone: () => this.alive().length === 0 },
       saved?.judge,
     )
@@ -110,7 +110,7 @@ export class Reactions {
     )
     const { wins } = this.claims
     this.outbox = new Outbox({ ...parts, wins, onOutcome: this.recordMessage }, saved?.letters)
-    this.deeds = new Deeds({ ...parts, wins, post: (message) => this.outbox.post(message) })
+    this.deeds = new RuleActionRunner({ ...parts, wins, post: (message) => this.outbox.post(message) })
     const relay = new Relay({
       ...parts,
       subscribers: this.subscribers,

@@ -5,7 +5,7 @@ import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
 import { choiceKind, Refused, textKind, type ValueKind } from '../../../base/values/index.ts'
 import type { TomlFile } from '../../../node/config/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
-import { COMMAND, Entry, NAME } from './entry.ts'
+import { ENTRY_COMMAND_KIND, ENTRY_NAME_KIND, TomlTableReader } from './entry.ts'
 import type { Channel } from './rule.ts'
 
 const KEYS = {
@@ -31,7 +31,7 @@ const TOKEN = secretKind('one token, without spaces and quotes', (text) => /^[!#
 /** @throws CodedError `reaction.invalid` */
 export function readChannels(file: TomlFile): readonly Channel[] {
   const channels: Channel[] = []
-  for (const entry of Entry.allOf(file, 'notify')) {
+  for (const entry of TomlTableReader.allOf(file, 'notify')) {
     const channel = channelOf(entry, dirname(file.path))
     if (channels.some(({ name }) => name.toLowerCase() === channel.name.toLowerCase()))
       throw entry.invalid('name', `two channels have the name ${channel.name}`)
@@ -40,12 +40,12 @@ export function readChannels(file: TomlFile): readonly Channel[] {
   return channels
 }
 
-function channelOf(entry: Entry, folder: string): Channel {
+function channelOf(entry: TomlTableReader, folder: string): Channel {
   const type = entry.required('type', choiceKind(Object.keys(KEYS) as Channel['type'][]))
   entry.allow(['name', 'type', ...KEYS[type]])
-  const name = entry.optional('name', NAME) ?? type
+  const name = entry.optional('name', ENTRY_NAME_KIND) ?? type
   if (type === 'desktop') return { name, type }
-  if (type === 'command') return { name, type, command: entry.required('command', COMMAND) }
+  if (type === 'command') return { name, type, command: entry.required('command', ENTRY_COMMAND_KIND) }
   const url = new URL(fromFile(entry, 'url', ADDRESS, folder) ?? entry.required('url', ADDRESS))
   const token = fromFile(entry, 'token', TOKEN, folder)
   if (type === 'webhook') return { name, type, url: url.href, token }
@@ -58,7 +58,12 @@ function channelOf(entry: Entry, folder: string): Channel {
 }
 
 /** Reads the value of `key` from the file named by `<key>File`, such as `tokenFile`. */
-function fromFile(entry: Entry, key: string, kind: ValueKind<string>, folder: string): string | undefined {
+function fromFile(
+  entry: TomlTableReader,
+  key: string,
+  kind: ValueKind<string>,
+  folder: string,
+): string | undefined {
   const fileKey = `${key}File`
   const named = entry.optional(fileKey, textKind('the path of a file'))
   if (named === undefined) return undefined

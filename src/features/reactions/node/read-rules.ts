@@ -3,21 +3,21 @@ import { EVENT_TYPES, type EventType, LIMITS, REASONS, type Role } from '../../.
 import {
   choiceKind,
   durationKind,
+  findClosestWord,
+  integerKind,
   listKind,
   mapKind,
-  nearest,
   Refused,
   switchKind,
   textKind,
   type ValueKind,
-  wholeKind,
 } from '../../../base/values/index.ts'
 import type { TomlFile } from '../../../node/config/index.ts'
-import { COMMAND, Entry, NAME } from './entry.ts'
-import { allows } from './judge.ts'
+import { ENTRY_COMMAND_KIND, ENTRY_NAME_KIND, TomlTableReader } from './entry.ts'
+import { matchesRuleFilter } from './judge.ts'
 import { readChannels } from './read-channels.ts'
-import { type Act, type Channel, digestOf, type Rule, type RuleSet } from './rule.ts'
-import { FAULTS, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
+import { type Channel, digestOf, type Rule, type RuleAction, type RuleSet } from './rule.ts'
+import { END_EVENTS_BY_FAULT, RELAYED_EVENT_TYPES, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
 
 const KEYS = [
   'name',
@@ -37,7 +37,11 @@ const SOME_ACTION = 'a table such as { notify = "phone" }'
 const PRIORITY_MAX = 1000
 
 /** Keys that apply to some events only. */
-const NEEDS = { task: [...TASK_ENDS, ...SCHEDULE_ENDS], ranLongerThan: TASK_ENDS, lasts: Object.keys(FAULTS) }
+const NEEDS = {
+  task: [...TASK_ENDS, ...SCHEDULE_ENDS],
+  ranLongerThan: TASK_ENDS,
+  lasts: Object.keys(END_EVENTS_BY_FAULT),
+}
 
 /** Excludes audit events (`control:*`), because rules produce them, and `node:stopped`, because the rules stop before it is recorded. */
 const TYPES = (Object.keys(EVENT_TYPES) as EventType[]).filter(
@@ -61,9 +65,9 @@ const TARGET = textKind('true for the machine that the event is about, or the na
 export function readRules(file: TomlFile, role: Role): RuleSet {
   const channels = readChannels(file)
   const rules: Rule[] = []
-  for (const entry of Entry.allOf(file, 'reaction')) {
+  for (const entry of TomlTableReader.allOf(file, 'reaction')) {
     entry.allow(KEYS)
-    const name = entry.optional('name', NAME) ?? `rule-${rules.length + 1}`
+    const name = entry.optional('name', ENTRY_NAME_KIND) ?? `rule-${rules.length + 1}`
     const content = { ...conditionsOf(entry), ...actionsOf(entry.inner('do', SOME_ACTION), channels, role) }
     const id = digestOf(content)
     if (rules.some((rule) => rule.name === name))
@@ -77,7 +81,7 @@ export function readRules(file: TomlFile, role: Role): RuleSet {
 
 type Actions = Pick<Rule, 'notify' | 'speak' | 'acts'>
 
-function conditionsOf(entry: Entry): Omit<Rule, 'id' | 'name' | keyof Actions> {
+function conditionsOf(entry: TomlTableReader): Omit<Rule, 'id' | 'name' | keyof Actions> {
   const on = entry.required('on', EVENTS)
   for (const [key, types] of Object.entries(NEEDS))
     if (entry.has(key) && !on.some((type) => types.includes(type)))
@@ -90,18 +94,18 @@ function conditionsOf(entry: Entry): Omit<Rule, 'id' | 'name' | keyof Actions> {
     ranLongerThanMs: entry.optional('ranLongerThan', SPAN) ?? 0,
     lastsMs: entry.optional('lasts', SPAN) ?? 0,
     cooldownMs: entry.optional('cooldown', SPAN) ?? 0,
-    priority: entry.optional('priority', wholeKind(0, PRIORITY_MAX)) ?? 0,
+    priority: entry.optional('priority', integerKind(0, PRIORITY_MAX)) ?? 0,
     watch: entry.optional('watch', switchKind) ?? false,
   }
 }
 
-function actionsOf(entry: Entry, channels: readonly Channel[], role: Role): Actions {
+function actionsOf(entry: TomlTableReader, channels: readonly Channel[], role: Role): Actions {
   entry.allow(ACTIONS)
   const names = channels.map(({ name }) => name)
   const accepts = `the name of a [[notify]] table, and the file has ${names.join(', ') || 'none'}`
   const notify = entry.optional('notify', some(choiceKind(names), accepts)) ?? []
-  const speak = entry.optional('speak', COMMAND)
-  const command = entry.optional('run', COMMAND)
+  const speak = entry.optional('speak', ENTRY_COMMAND_KIND)
+  const command = entry.optional('run', ENTRY_COMMAND_KIND)
   const acts = [...ordersOf(entry), ...(command === undefined ? [] : [{ type: 'run', command } as const])]
   if (notify.length + acts.length === 0 && speak === undefined)
     throw entry.invalid(undefined, `the rule does nothing: expected ${SOME_ACTION}`)
@@ -111,7 +115,7 @@ function actionsOf(entry: Entry, channels: readonly Channel[], role: Role): Acti
   throw entry.invalid(type, `this machine has the role ${role}, so its rules cannot use ${type}`)
 }
 
-const ordersOf = (entry: Entry): readonly Act[] =>
+const ordersOf = (entry: TomlTableReader): readonly RuleAction[] =>
   (['quarantine', 'drain'] as const).flatMap((type) => {
     const target = entry.optional(type, TARGET) ?? 'false'
     return target === 'false' ? [] : [{ type, node: target === 'true' ? undefined : target }]
@@ -120,15 +124,15 @@ const ordersOf = (entry: Entry): readonly Act[] =>
 const RUN_RESULTS = ['completed', 'failed', 'cancelled', 'missed']
 
 /** Warns about unknown reasons, since a mistyped one never matches. Not an error, because a newer node may know more reasons. */
-export function unknownReasons({ name, on: types, reasons }: Rule): readonly string[] {
+export function listUnknownReasonWarnings({ name, on: types, reasons }: Rule): readonly string[] {
   const isAboutTasks = types.some((type) => TASK_ENDS.includes(type) || type === 'gpu:withheld')
   const isAboutRuns = types.some((type) => SCHEDULE_ENDS.includes(type))
-  if (types.some((type) => !RELAYED.includes(type))) return []
+  if (types.some((type) => !RELAYED_EVENT_TYPES.includes(type))) return []
   const known = [...(isAboutTasks ? Object.keys(REASONS) : []), ...(isAboutRuns ? RUN_RESULTS : [])]
   return reasons
-    .filter((reason) => known.length > 0 && !known.some((one) => allows([reason], one)))
+    .filter((reason) => known.length > 0 && !known.some((one) => matchesRuleFilter([reason], one)))
     .map((reason) => {
-      const meant = isAboutTasks ? nearest(reason, known) : RUN_RESULTS.join(' or ')
+      const meant = isAboutTasks ? findClosestWord(reason, known) : RUN_RESULTS.join(' or ')
       return `the rule ${name} names the reason ${reason}, which its events never have${meant === undefined ? '' : `; write ${meant}`}`
     })
 }

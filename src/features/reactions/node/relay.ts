@@ -16,10 +16,17 @@ import {
 } from '../../../base/index.ts'
 import type { MemberView, NodeRecord } from '../../../membership/index.ts'
 import type { MemberRegistry, Scheduler } from '../../../node/index.ts'
-import { EMPTY, json, peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import { EMPTY_BODY, jsonBodyCodec, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ALL } from '../../../node/roles/index.ts'
 import type { Rule } from './rule.ts'
-import { FAULTS, RELAYED, type RuleEvent, ruleEventSchema, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
+import {
+  END_EVENTS_BY_FAULT,
+  RELAYED_EVENT_TYPES,
+  type RuleEvent,
+  ruleEventSchema,
+  SCHEDULE_ENDS,
+  TASK_ENDS,
+} from './rule-event.ts'
 
 /** A connected submitter fetches a result within this time. It then reports the task's end itself, because only it knows the task's name. */
 const SUBMITTER_MS = 400
@@ -61,7 +68,11 @@ const FINAL_CAUSES = new Map<string | undefined, Reason | undefined>([
 
 const toldSchema = z.object({ news: ruleEventSchema, ageMs: z.int().min(0).max(LIMITS.eventRelayMsMax) })
 
-const RELAY_EVENT = peerRequest('reactions.event', { roles: ALL, input: json(toldSchema), output: EMPTY })
+const RELAY_EVENT = peerRequest('reactions.event', {
+  roles: ALL,
+  input: jsonBodyCodec(toldSchema),
+  output: EMPTY_BODY,
+})
 
 type Subscriptions = NonNullable<NodeRecord['rules']>['hear']
 
@@ -83,9 +94,9 @@ interface RelayInit {
 
 /** The relayed event types that `rules` need, each with the minimum run time of a task in ms. */
 export function subscriptionsOf(rules: readonly Rule[]): Subscriptions {
-  const subscriptions = RELAYED.flatMap((type) => {
+  const subscriptions = RELAYED_EVENT_TYPES.flatMap((type) => {
     const times = rules
-      .filter(({ on }) => on.some((one) => one === type || FAULTS[one]?.includes(type)))
+      .filter(({ on }) => on.some((one) => one === type || END_EVENTS_BY_FAULT[one]?.includes(type)))
       .map(({ ranLongerThanMs }) => (TASK_ENDS.includes(type) ? ranLongerThanMs : 0))
     return times.length === 0 ? [] : [[type, Math.min(...times)] as const]
   })
@@ -96,7 +107,7 @@ const isSubscribed = (subscriptions: Subscriptions | undefined, { type, detail }
   Number(detail['ranMs'] ?? 0) >= (subscriptions?.[type] ?? Number.POSITIVE_INFINITY)
 
 /** The event without its private details and with long texts truncated, for messages and other machines. */
-export function publicPart({ sequence, atUnixMs, type, node, reason, detail }: RuleEvent): RuleEvent {
+export function redactRuleEvent({ sequence, atUnixMs, type, node, reason, detail }: RuleEvent): RuleEvent {
   const cut = <Value>(value: Value): Value =>
     typeof value === 'string' ? (value.slice(0, LIMITS.eventTextCharsMax).toWellFormed() as Value) : value
   const kept = Object.entries(detail).flatMap(([name, value]) =>
@@ -120,7 +131,8 @@ export class Relay {
   /** Called for each event that this node records. */
   pass(event: RuleEvent): void {
     if (event.type === 'task:ended') this.standIn(event)
-    else if (RELAYED.includes(event.type)) for (const peer of this.wanting(event)) this.enqueue(peer, event)
+    else if (RELAYED_EVENT_TYPES.includes(event.type))
+      for (const peer of this.wanting(event)) this.enqueue(peer, event)
   }
 
   private wanting(event: RuleEvent): readonly PeerId[] {
@@ -149,7 +161,7 @@ export class Relay {
     if (queue.length >= LIMITS.noticesWaitingMax)
       return this.init.logger.debug({ peer }, 'too many events wait for the rules of another machine')
     this.queues.set(peer, queue)
-    if (queue.push({ news: publicPart(event), at: this.init.clock.now() }) === 1) void this.send(peer)
+    if (queue.push({ news: redactRuleEvent(event), at: this.init.clock.now() }) === 1) void this.send(peer)
   }
 
   private async send(peer: PeerId): Promise<void> {
@@ -171,9 +183,9 @@ export class Relay {
   private receive(from: PeerId, { news: event, ageMs }: z.infer<typeof toldSchema>): void {
     const { registry, clock, hear, isRunning } = this.init
     if (!isRunning()) throw new CodedError('node.stopping')
-    if (!RELAYED.includes(event.type))
+    if (!RELAYED_EVENT_TYPES.includes(event.type))
       throw new CodedError('wire.malformed', { what: 'event', reason: 'its type is not relayed' })
     const isHearsay = !registry.isAdmin(from) && event.node !== registry.nodeIdOf(from)
-    hear({ ...publicPart(event), atUnixMs: unixMs(clock.wall() - ageMs), isHearsay })
+    hear({ ...redactRuleEvent(event), atUnixMs: unixMs(clock.wall() - ageMs), isHearsay })
   }
 }

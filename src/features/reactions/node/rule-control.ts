@@ -3,13 +3,18 @@
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
 import { CodedError, LIMITS, present, type Role, toCodedError, unixMs } from '../../../base/index.ts'
-import { choiceKind, durationText, type SettingsOwner, valueFrom } from '../../../base/values/index.ts'
+import {
+  choiceKind,
+  formatDuration,
+  parseValueOrThrow,
+  type SettingsOwner,
+} from '../../../base/values/index.ts'
 import { readConfigFile, SETTINGS, type TomlFile, type WholeConfig } from '../../../node/config/index.ts'
-import { EMPTY, peerRequest } from '../../../node/peers/index.ts'
+import { EMPTY_BODY, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { isOutsideMacDesktop } from '../../../os/index.ts'
 import {
-  mutingChange,
+  buildMuteAuditEntry,
   type ReactionsRequest,
   type ReactionsView,
   type ReplayRequest,
@@ -17,19 +22,19 @@ import {
   RULE_TABLES,
 } from '../spec.ts'
 import { NO_DESKTOP } from './deliver.ts'
-import { allows, replay } from './judge.ts'
+import { matchesRuleFilter, replayRuleEvents } from './judge.ts'
 import type { Reactions, ReactionsInit } from './reactions.ts'
 import { readChannels } from './read-channels.ts'
-import { readRules, unknownReasons } from './read-rules.ts'
+import { listUnknownReasonWarnings, readRules } from './read-rules.ts'
 import { digestOf } from './rule.ts'
-import { ruleInWords, textOf } from './wording.ts'
+import { describeRule, describeRuleEvent } from './wording.ts'
 
 const ANSWER_MS_MAX = 3000
 const MUTE = peerRequest('reactions.mute', {
   roles: ADMIN,
   input: z.object({ forMs: z.int().min(0).max(LIMITS.ruleSpanMsMax) }),
-  output: EMPTY,
-  audit: ({ forMs }) => mutingChange(forMs),
+  output: EMPTY_BODY,
+  audit: ({ forMs }) => buildMuteAuditEntry(forMs),
 })
 
 type Reloaded = Pick<WholeConfig, 'remote' | 'paths' | 'peerOn' | 'memberAddresses'>
@@ -75,7 +80,7 @@ export class RuleControl {
       ...notices,
       ...this.warnings(),
       ...this.unknownMachines(),
-      ...this.reactions.set.rules.flatMap(unknownReasons),
+      ...this.reactions.set.rules.flatMap(listUnknownReasonWarnings),
     ])
   }
 
@@ -91,7 +96,7 @@ export class RuleControl {
     const others = members().flatMap(({ self, status, nodeId }) =>
       self || status === 'unseen' ? [] : [nodeId],
     )
-    const verdicts = replay(
+    const verdicts = replayRuleEvents(
       rules,
       past,
       { self: identity.nodeId, isLaptop: this.reactions.isLaptop, others },
@@ -101,7 +106,7 @@ export class RuleControl {
       atUnixMs,
       rule: rule.name,
       outcome,
-      text: textOf(event),
+      text: describeRuleEvent(event),
     }))
     return { rules: rules.length, events: past.length, matches }
   }
@@ -114,7 +119,7 @@ export class RuleControl {
       status === 'alive' && record?.rules?.muted ? [`${nodeId} are muted`] : [],
     )
     if (mutedUntil !== undefined && set.rules.length > 0)
-      muted.unshift(`${identity.nodeId} are muted for another ${durationText(mutedUntil - clock.wall())}`)
+      muted.unshift(`${identity.nodeId} are muted for another ${formatDuration(mutedUntil - clock.wall())}`)
     return [
       ...(this.loadError === undefined
         ? []
@@ -125,7 +130,7 @@ export class RuleControl {
       ...muted.map((which) => `the rules of ${which}; to end this, run \`populi reactions unmute\``),
       ...this.reactions.flooded.map(
         ({ name, untilUnixMs }) =>
-          `the rule ${name} has fired too often, and is muted for another ${durationText(untilUnixMs - clock.wall())}; to end this, run \`populi reactions unmute\``,
+          `the rule ${name} has fired too often, and is muted for another ${formatDuration(untilUnixMs - clock.wall())}; to end this, run \`populi reactions unmute\``,
       ),
       ...outbox.problems.map(({ message, hint }) => `${message}; ${hint}`),
     ]
@@ -137,7 +142,7 @@ export class RuleControl {
       path: this.atStart.path,
       rules: set.rules.map((rule) => ({
         name: rule.name,
-        ...ruleInWords(rule),
+        ...describeRule(rule),
         counts: deeds.tally.of(rule.name),
       })),
       channels: set.channels.map(({ name, type }) => ({
@@ -214,7 +219,7 @@ export class RuleControl {
     const channels = readChannels(file)
     const names = channels.map(({ name }) => name)
     const accepts = `the name of a [[notify]] table, and ${file.path} has ${names.join(', ') || 'none'}`
-    const name = valueFrom({ ...choiceKind(names), accepts }, 'channel', typed)
+    const name = parseValueOrThrow({ ...choiceKind(names), accepts }, 'channel', typed)
     const text = given ?? `This is a test message from ${identity.nodeId}.`
     const message = { id: digestOf(identity.nodeId, clock.wall()), text, rule: undefined, event: undefined }
     await this.reactions.deliver(present(channels[names.indexOf(name)], 'the chosen channel'), message)
@@ -225,7 +230,7 @@ export class RuleControl {
     const members = this.init.members()
     return this.reactions.set.rules.flatMap(({ name, nodes, acts }) =>
       [...nodes, ...acts.flatMap((act) => (act.type === 'run' ? [] : (act.node ?? [])))]
-        .filter((node) => !members.some(({ nodeId }) => allows([node], nodeId)))
+        .filter((node) => !members.some(({ nodeId }) => matchesRuleFilter([node], nodeId)))
         .map(
           (node) =>
             `the rule ${name} names ${node}, but the mesh has no such machine; \`populi nodes\` lists them`,

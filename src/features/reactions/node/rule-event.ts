@@ -14,7 +14,7 @@ export type RuleEvent = z.infer<typeof ruleEventSchema>
 const BACK: readonly EventType[] = ['member:alive', 'member:joined', 'member:removed']
 
 /** Maps each event type that begins a fault to the types that end the fault. */
-export const FAULTS: Readonly<Record<string, readonly string[]>> = {
+export const END_EVENTS_BY_FAULT: Readonly<Record<string, readonly string[]>> = {
   'member:suspect': [...BACK, 'member:left'],
   'member:dead': [...BACK, 'member:left'],
   'member:left': BACK,
@@ -25,7 +25,7 @@ export const FAULTS: Readonly<Record<string, readonly string[]>> = {
   'gpu:withheld': ['gpu:released'],
 } satisfies Partial<Record<EventType, readonly EventType[]>>
 
-export const ENDS_OF_FAULTS: ReadonlySet<string> = new Set(Object.values(FAULTS).flat())
+export const ENDS_OF_FAULTS: ReadonlySet<string> = new Set(Object.values(END_EVENTS_BY_FAULT).flat())
 
 /** Events that matter only after a fault. */
 export const RECOVERIES: readonly string[] = [
@@ -51,12 +51,17 @@ export const SCHEDULE_ENDS: readonly string[] = [
 ] satisfies EventType[]
 
 /** Events that only one machine records, and that it passes to the machines with rules. */
-export const RELAYED: readonly string[] = [...TASK_ENDS, ...SCHEDULE_ENDS, 'gpu:withheld', 'gpu:released']
+export const RELAYED_EVENT_TYPES: readonly string[] = [
+  ...TASK_ENDS,
+  ...SCHEDULE_ENDS,
+  'gpu:withheld',
+  'gpu:released',
+]
 
-export const isFault = (type: string): boolean => Object.hasOwn(FAULTS, type)
+export const isFault = (type: string): boolean => Object.hasOwn(END_EVENTS_BY_FAULT, type)
 
 /** A connectivity fault, which a machine also observes when it is itself asleep or offline. */
-export const isLoss = (type: string): boolean => isFault(type) && type !== 'gpu:withheld'
+export const isConnectivityFault = (type: string): boolean => isFault(type) && type !== 'gpu:withheld'
 
 /** What the event is about: the machine, plus the GPU or task name. Cooldowns and faults are tracked per subject. */
 export function subjectOf({ type, node, reason, detail }: RuleEvent): string {

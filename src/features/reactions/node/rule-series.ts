@@ -1,5 +1,5 @@
 /** Metrics about the rules of this node and their channels. */
-import type { Family, Sample } from '../../../node/index.ts'
+import type { MetricFamily, Sample } from '../../../node/index.ts'
 import type { ReactionsView } from '../spec.ts'
 
 type RuleStats = Pick<ReactionsView, 'rules' | 'channels' | 'mutedUntilUnixMs'>
@@ -9,7 +9,11 @@ const outcomes = (label: string, counted: RuleStats['rules' | 'channels']): read
     Object.entries(counts).map(([outcome, value]) => ({ labels: { [label]: name, outcome }, value })),
   )
 
-export const ruleFamilies = ({ rules, channels, mutedUntilUnixMs }: RuleStats): readonly Family[] => [
+export const buildRuleMetrics = ({
+  rules,
+  channels,
+  mutedUntilUnixMs,
+}: RuleStats): readonly MetricFamily[] => [
   {
     name: 'populi_reactions_total',
     type: 'counter',

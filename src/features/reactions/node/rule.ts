@@ -17,7 +17,7 @@ export type Channel = { readonly name: string } & (
   | { readonly type: 'desktop' }
 )
 
-export type Act =
+export type RuleAction =
   | { readonly type: 'run'; readonly command: Argv }
   /** Without `node`, the order is for the machine that the event is about. */
   | { readonly type: 'drain' | 'quarantine'; readonly node: string | undefined }
@@ -40,7 +40,7 @@ export interface Rule {
   /** Names of channels. */
   readonly notify: readonly string[]
   readonly speak: Argv | undefined
-  readonly acts: readonly Act[]
+  readonly acts: readonly RuleAction[]
 }
 
 export interface RuleSet {

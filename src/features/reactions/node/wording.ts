@@ -1,11 +1,12 @@
 /** Human-readable descriptions of events and rules. */
 import { EVENT_TYPES, type EventType, REASONS, type Reason } from '../../../base/index.ts'
-import { durationText } from '../../../base/values/index.ts'
+import { formatDuration } from '../../../base/values/index.ts'
 import type { Rule } from './rule.ts'
 import { type RuleEvent, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
 
 /** One line that also suits text-to-speech. Error messages are left out, because they may quote a command. */
-export const textOf = (event: RuleEvent): string => `${sentenceOf(event)}.`.replace(/\p{Cc}+/gu, ' ')
+export const describeRuleEvent = (event: RuleEvent): string =>
+  `${sentenceOf(event)}.`.replace(/\p{Cc}+/gu, ' ')
 
 function sentenceOf(event: RuleEvent): string {
   const { type, node = 'The mesh', reason, detail } = event
@@ -18,7 +19,7 @@ function sentenceOf(event: RuleEvent): string {
   if (type === 'member:dead') return `${node} does not answer any more`
   if (type === 'member:left') return `The node of ${node} was stopped`
   if (type === 'member:alive') return `${node} is back`
-  if (type === 'node:slept') return `${node} has slept for ${durationText(Number(detail['ms']))}`
+  if (type === 'node:slept') return `${node} has slept for ${formatDuration(Number(detail['ms']))}`
   if (type === 'admin:order_accepted')
     return `${detail['by']} has ${detail['on'] === true ? 'given' : 'lifted'} the order "${reason}" for ${node}`
   const phrase = Object.hasOwn(EVENT_TYPES, type) ? EVENT_TYPES[type as EventType] : `has reported ${type}`
@@ -54,14 +55,14 @@ function scheduleSentence({
   if (type === 'task:schedule_missed')
     return `The schedule "${schedule}" has missed ${times === 1 ? 'a run' : `${times} runs`}${why === undefined ? '' : `: ${why}`}`
   const result = state === 'cancelled' || state === 'missed' ? `was ${state}` : `has ${state}`
-  const where = `${worker === undefined ? '' : ` on ${worker}`}${ranMs === undefined ? '' : ` after ${durationText(Number(ranMs))}`}`
+  const where = `${worker === undefined ? '' : ` on ${worker}`}${ranMs === undefined ? '' : ` after ${formatDuration(Number(ranMs))}`}`
   return `Run ${run} of the schedule "${schedule}" ${result}${where}${exitCode ? ` with exit code ${exitCode}` : because(cause?.toString())}`
 }
 
 function taskSentence({ type, node, reason, detail }: RuleEvent): string {
   const { name, taskId, ranMs, exitCode, members, incomplete } = detail
   const task = name === undefined ? `Task ${taskId}` : `"${name}"`
-  const after = ranMs === undefined ? '' : ` after ${durationText(Number(ranMs))}`
+  const after = ranMs === undefined ? '' : ` after ${formatDuration(Number(ranMs))}`
   const where = `${node === undefined ? '' : ` on ${node}`}${after}`
   if (members !== undefined && type === 'task:completed')
     return `${task} has completed with all ${members} members${where}`
@@ -79,11 +80,11 @@ function because(reason: string | undefined): string {
   return `: ${Object.hasOwn(REASONS, reason) ? REASONS[reason as Reason].sentence : reason.replaceAll('_', ' ')}`
 }
 
-export function ruleInWords(rule: Rule): { readonly when: string; readonly does: string } {
+export function describeRule(rule: Rule): { readonly when: string; readonly does: string } {
   const among = (words: string, values: readonly string[]): readonly string[] =>
     values.length === 0 ? [] : [`${words} ${values.join(' or ')}`]
   const span = (words: string, ms: number): readonly string[] =>
-    among(words, ms === 0 ? [] : [durationText(ms)])
+    among(words, ms === 0 ? [] : [formatDuration(ms)])
   const when = [
     rule.on.join(' or '),
     ...among('node', rule.nodes),

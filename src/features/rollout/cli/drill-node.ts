@@ -125,7 +125,7 @@ export class DrillNode {
   }
 }
 
-export interface Pair {
+export interface DrillNodePair {
   readonly submitter: DrillNode
   readonly worker: DrillNode
 }

@@ -9,9 +9,15 @@ import { type Cli, EXIT_FAILED, exitCodeOfSignal } from '../../../cli/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { refuseOnMacos } from '../../../os/index.ts'
 import { DRILL_FILE, type DrillView } from '../spec.ts'
-import { DrillNode, type Pair, until } from './drill-node.ts'
-import { drillText } from './render.ts'
-import { cancels, defaults, lostWorker, SWITCH_TRIALS, secrets } from './trials.ts'
+import { DrillNode, type DrillNodePair, until } from './drill-node.ts'
+import { formatDrillResult } from './render.ts'
+import {
+  runCancelTrial,
+  runDefaultsTrial,
+  runLostWorkerTrial,
+  runSecretsTrial,
+  SWITCH_TRIALS,
+} from './trials.ts'
 
 const INVITE_MS = 600_000
 /** A short lease makes the task of the killed worker fall back soon. The debug log is the one most likely to leak a secret. */
@@ -26,7 +32,7 @@ export async function drill(cli: Cli): Promise<void> {
   const passed = view.trials.every((trial) => trial.passed)
   if (!passed) cli.exitCode = EXIT_FAILED
   const isKept = await keep(cli, view)
-  await cli.answer({ passed, isKept, ...view }, () => drillText(view, cli.display.paint))
+  await cli.answer({ passed, isKept, ...view }, () => formatDrillResult(view, cli.display.paint))
   if (!isKept && !cli.json)
     await cli.say(`The result was not kept, because ${cli.dataDir} is no data directory of yours.\n`)
 }
@@ -57,7 +63,7 @@ async function onTwoNodes(cli: Cli): Promise<DrillView | undefined> {
   }
 }
 
-async function form({ deps }: Cli, { submitter, worker }: Pair, signal: AbortSignal): Promise<void> {
+async function form({ deps }: Cli, { submitter, worker }: DrillNodePair, signal: AbortSignal): Promise<void> {
   await deps.init({ dataDir: submitter.dataDir, nodeId: submitter.nodeId })
   await submitter.start(FLAGS, signal)
   const { invite } = await submitter.client.invite({ ttlMs: INVITE_MS })
@@ -69,13 +75,13 @@ async function form({ deps }: Cli, { submitter, worker }: Pair, signal: AbortSig
   })
 }
 
-async function tried({ deps, io }: Cli, pair: Pair): Promise<DrillView> {
-  const trials = [await defaults(pair)]
+async function tried({ deps, io }: Cli, pair: DrillNodePair): Promise<DrillView> {
+  const trials = [await runDefaultsTrial(pair)]
   await pair.worker.client.lend({ on: true })
   await pair.submitter.untilCanUse(pair.worker)
   for (const runTrial of Object.values(SWITCH_TRIALS)) trials.push(await runTrial(pair))
-  const { trial, cancelsMs } = await cancels(pair)
-  trials.push(trial, await secrets(pair), await lostWorker(pair))
+  const { trial, cancelsMs } = await runCancelTrial(pair)
+  trials.push(trial, await runSecretsTrial(pair), await runLostWorkerTrial(pair))
   return { version: deps.version, atUnixMs: io.now(), trials, cancelsMs }
 }
 

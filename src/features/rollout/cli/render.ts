@@ -1,9 +1,9 @@
-import { momentText as moment } from '../../../base/values/index.ts'
+import { formatLocalTime as moment } from '../../../base/values/index.ts'
 import {
   type Colour,
   type Column,
-  lines,
-  listed,
+  joinPrintableLines,
+  joinWithAnd,
   type Paint,
   renderTable,
 } from '../../../cli/render/index.ts'
@@ -42,27 +42,27 @@ const GATE_COLUMNS: readonly Column<GateView>[] = [
   { title: 'EVIDENCE', cell: ({ evidence }) => evidence },
 ]
 
-export function checkText(view: RolloutView, paint: Paint): string {
-  const table = `${renderTable(GATE_COLUMNS, view.gates, { paint, width: undefined })}\n${lines(VERDICTS[view.verdict].sentence)}`
+export function formatRolloutCheck(view: RolloutView, paint: Paint): string {
+  const table = `${renderTable(GATE_COLUMNS, view.gates, { paint, width: undefined })}\n${joinPrintableLines(VERDICTS[view.verdict].sentence)}`
   if (!view.gates.some(({ feature }) => feature === 'remote')) return table
-  const notices = lines(
+  const notices = joinPrintableLines(
     '† During a rollout, a no-go at this gate switches remote work off on this machine.',
     'You may go back here with `populi rollout back`, and an admin on all machines with --everywhere.',
   )
-  return table + stageText(view) + notices
+  return table + formatRolloutStage(view) + notices
 }
 
-export function stageText({ canary, sessions, offBecause }: RolloutView): string {
+export function formatRolloutStage({ canary, sessions, offBecause }: RolloutView): string {
   const off =
     offBecause.length > 0 &&
-    `Remote work is off, because ${listed(offBecause)}. To turn it on: populi switch remote on`
+    `Remote work is off, because ${joinWithAnd(offBecause)}. To turn it on: populi switch remote on`
   if (canary === undefined)
-    return lines('No rollout is under way, so no stage keeps tasks from other machines.', off)
+    return joinPrintableLines('No rollout is under way, so no stage keeps tasks from other machines.', off)
   const inside = sessions.filter(({ isIn }) => isIn).map(({ name }) => sessionName(name))
   const outside = sessions
     .filter(({ isIn }) => !isIn)
     .map(({ name, fromShare }) => `${sessionName(name)} (in from ${fromShare} %)`)
-  return lines(
+  return joinPrintableLines(
     `In this stage, other machines get the tasks of ${canaryText(canary)}.`,
     inside.length > 0 && `Recent sessions that are in: ${some(inside)}.`,
     outside.length > 0 && `Recent sessions that stay on this machine: ${some(outside)}.`,
@@ -74,13 +74,15 @@ const sessionName = (name: string): string => (name === '' ? 'tasks without a se
 
 function some(names: readonly string[]): string {
   const more = names.length - SESSIONS_SHOWN
-  return listed(more > 0 ? [...names.slice(0, SESSIONS_SHOWN), `${more} more`] : names)
+  return joinWithAnd(more > 0 ? [...names.slice(0, SESSIONS_SHOWN), `${more} more`] : names)
 }
 
 function canaryText({ sessions, share, channels }: Canary): string {
   const parts = [...(share > 0 ? [`${share} % of the sessions`] : []), ...sessions.map(sessionName)]
   const which = share === 100 ? 'all sessions' : some(parts) || 'no session'
-  return channels.length < TASK_CHANNELS.length ? `${which}, through the channel ${listed(channels)}` : which
+  return channels.length < TASK_CHANNELS.length
+    ? `${which}, through the channel ${joinWithAnd(channels)}`
+    : which
 }
 
 const failedText = ({ ended, failed }: StageView['home']): string | undefined =>
@@ -107,12 +109,12 @@ const STAGE_COLUMNS: readonly Column<StageView>[] = [
   },
 ]
 
-export const compareText = (stages: readonly StageView[], paint: Paint): string =>
+export const formatStageComparison = (stages: readonly StageView[], paint: Paint): string =>
   stages.length === 0
     ? 'There are no stages to compare. `populi rollout start` begins a rollout.\n'
     : renderTable(STAGE_COLUMNS, stages, { paint, width: undefined })
 
-export function drillText({ trials }: DrillView, paint: Paint): string {
+export function formatDrillResult({ trials }: DrillView, paint: Paint): string {
   const result: Column<TrialView> = {
     title: 'RESULT',
     cell: ({ passed }) => (passed ? 'passed' : 'FAILED'),
@@ -135,6 +137,6 @@ export function drillText({ trials }: DrillView, paint: Paint): string {
       display,
     ),
     renderTable([column('TRIAL', 'name'), result, column('SEEN', 'seen')], others, display),
-    failed.length === 0 ? 'The drill has passed.\n' : `The drill has FAILED at ${listed(failed)}.\n`,
+    failed.length === 0 ? 'The drill has passed.\n' : `The drill has FAILED at ${joinWithAnd(failed)}.\n`,
   ].join('\n')
 }

@@ -4,29 +4,29 @@ import { textKind } from '../../../base/values/index.ts'
 import {
   addCommand,
   addParentCommand,
+  addSwitchScopeOptions,
   type Cli,
   choiceOption,
+  createOptionParser,
   numberOption,
-  optionOf,
-  type Reach,
-  reachOptions,
-  repeated,
-  turn,
+  repeatableOption,
+  type SwitchScopeOptions,
+  setKillSwitch,
 } from '../../../cli/index.ts'
-import { SESSION } from '../../../node/task-options/index.ts'
+import { SESSION_NAME_KIND } from '../../../node/task-options/index.ts'
 import {
-  type CanaryWish,
+  type CanaryOptions,
   GATED_FEATURES,
   ROLLOUT_CALLS,
   type RolloutRequest,
   TASK_CHANNELS,
 } from '../spec.ts'
-import { checkText, compareText, stageText } from './render.ts'
+import { formatRolloutCheck, formatRolloutStage, formatStageComparison } from './render.ts'
 
 interface StepOptions {
-  readonly session?: CanaryWish['sessions']
+  readonly session?: CanaryOptions['sessions']
   readonly share?: number
-  readonly channel?: CanaryWish['channels']
+  readonly channel?: CanaryOptions['channels']
   readonly anyway?: string
 }
 
@@ -61,7 +61,7 @@ function addCheck(cli: Cli, rollout: Command): void {
       const feature = named === undefined ? undefined : choiceOption('feature', GATED_FEATURES)(named)
       const view = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check', feature })
       if (view.verdict !== 'go') cli.exitCode = new CodedError(`rollout.${view.verdict}`).exitCode
-      await cli.answer(view, () => checkText(view, cli.display.paint))
+      await cli.answer(view, () => formatRolloutCheck(view, cli.display.paint))
     },
   }).argument('[feature]', `${GATED_FEATURES.join(', ')} (default: remote, and the others that are in use)`)
 }
@@ -92,7 +92,7 @@ function addNext(cli: Cli, rollout: Command): void {
   stepOptions(command).option(
     '--anyway <reason>',
     'go on without a go, and record why',
-    optionOf('--anyway', reason),
+    createOptionParser('--anyway', reason),
   )
 }
 
@@ -105,21 +105,21 @@ function addCompare(cli: Cli, rollout: Command): void {
     ...text,
     run: async () => {
       const { stages } = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check' })
-      await cli.answer(stages, () => compareText(stages, cli.display.paint))
+      await cli.answer(stages, () => formatStageComparison(stages, cli.display.paint))
     },
   })
   withFeatureArgument(command)
 }
 
 function addBack(cli: Cli, rollout: Command): void {
-  const command = addCommand<Reach>(cli, rollout, 'back', {
+  const command = addCommand<SwitchScopeOptions>(cli, rollout, 'back', {
     summary: 'switch remote work off at once',
     description:
       'With --everywhere, all connected machines follow at once, even without a leader, and the others when they are back.',
     examples: ['populi rollout back', 'populi rollout back --everywhere --now'],
-    run: ({ everywhere, now }) => turn(cli, { name: 'remote', on: false, everywhere, now }),
+    run: ({ everywhere, now }) => setKillSwitch(cli, { name: 'remote', on: false, everywhere, now }),
   })
-  reachOptions(withFeatureArgument(command))
+  addSwitchScopeOptions(withFeatureArgument(command))
 }
 
 function addEnd(cli: Cli, rollout: Command): void {
@@ -136,9 +136,9 @@ function addEnd(cli: Cli, rollout: Command): void {
 }
 
 const step = async (cli: Cli, request: RolloutRequest): Promise<void> =>
-  cli.answer(await cli.clientOf(ROLLOUT_CALLS).rollout(request), stageText)
+  cli.answer(await cli.clientOf(ROLLOUT_CALLS).rollout(request), formatRolloutStage)
 
-const wishOf = ({ session = [], share, channel = [] }: StepOptions): CanaryWish => ({
+const wishOf = ({ session = [], share, channel = [] }: StepOptions): CanaryOptions => ({
   sessions: session,
   share,
   channels: channel,
@@ -157,7 +157,7 @@ const stepOptions = (command: Command): Command =>
     .option(
       '--session <name>',
       'a session of `populi run --session`; can be repeated',
-      repeated(optionOf('--session', SESSION)),
+      repeatableOption(createOptionParser('--session', SESSION_NAME_KIND)),
     )
     .option('--share <percent>', 'this share of all sessions', (text) =>
       numberOption('--share', 100)(text.replace(/\s*%$/, '')),
@@ -165,5 +165,5 @@ const stepOptions = (command: Command): Command =>
     .option(
       '--channel <name>',
       'cli for commands, program for a program that embeds the node',
-      repeated(choiceOption('--channel', TASK_CHANNELS)),
+      repeatableOption(choiceOption('--channel', TASK_CHANNELS)),
     )

@@ -10,9 +10,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { LIMITS } from '../../../base/index.ts'
 import type { SwitchName } from '../../../node/control/index.ts'
-import { failsIfAlive } from '../../../os/index.ts'
+import { buildProcessGoneCheck } from '../../../os/index.ts'
 import type { TrialView } from '../spec.ts'
-import { type DrillNode, type Pair, until } from './drill-node.ts'
+import { type DrillNode, type DrillNodePair, until } from './drill-node.ts'
 
 /** Nodes probe each other every second, and dial a lost neighbour sooner. */
 const LISTEN_MS = 2500
@@ -59,7 +59,7 @@ async function traffic(
 }
 
 /** Tries to run one task on the worker. */
-function taskTraffic({ submitter, worker }: Pair): Promise<Counts> {
+function taskTraffic({ submitter, worker }: DrillNodePair): Promise<Counts> {
   return traffic([submitter, worker], 'task', async () => {
     const { state } = await submitter.finish(worker.command('true'))
     // The result is acknowledged after the task ends, and that message must be counted too.
@@ -75,7 +75,7 @@ function taskTraffic({ submitter, worker }: Pair): Promise<Counts> {
 }
 
 /** Turning the switch off on either node alone must stop remote work. */
-async function remote(pair: Pair): Promise<TrialView> {
+async function remote(pair: DrillNodePair): Promise<TrialView> {
   const { submitter, worker } = pair
   const on = await taskTraffic(pair)
   const off = await whileOff(submitter, 'remote', () => taskTraffic(pair))
@@ -86,7 +86,7 @@ async function remote(pair: Pair): Promise<TrialView> {
 }
 
 /** The worker lends with `--lending=last`, which only scoring takes into account. */
-const scoring = ({ submitter, worker }: Pair): Promise<TrialView> =>
+const scoring = ({ submitter, worker }: DrillNodePair): Promise<TrialView> =>
   trial(submitter, 'scoring', async () => {
     await submitter.untilCanUse(worker)
     const { nodes } = await submitter.client.plan(worker.command('true'))
@@ -106,13 +106,13 @@ async function visit(node: DrillNode, paths: readonly string[]): Promise<Counts>
   return { 'requests served': answers.filter(({ ok }) => ok).length, 'clients joined': joined.length }
 }
 
-const clients = ({ submitter }: Pair): Promise<TrialView> =>
+const clients = ({ submitter }: DrillNodePair): Promise<TrialView> =>
   trial(submitter, 'clients', () => visit(submitter, ['/v1/populi/nodes', '/v1/populi/exec/leases']))
 
-const joining = ({ submitter }: Pair): Promise<TrialView> =>
+const joining = ({ submitter }: DrillNodePair): Promise<TrialView> =>
   trial(submitter, 'join', () => visit(submitter, []))
 
-async function mesh({ submitter, worker }: Pair): Promise<TrialView> {
+async function mesh({ submitter, worker }: DrillNodePair): Promise<TrialView> {
   const [address = ''] = (await worker.client.status()).peerAddresses
   const port = Number(/\/tcp\/(\d+)/.exec(address)?.[1])
   const result = await trial(worker, 'mesh', async () => {
@@ -139,7 +139,7 @@ function isOpen(port: number): Promise<boolean> {
 
 export const SWITCH_TRIALS = { remote, scoring, clients, join: joining, mesh } as const satisfies Record<
   SwitchName,
-  (pair: Pair) => Promise<TrialView>
+  (pair: DrillNodePair) => Promise<TrialView>
 >
 
 const CANCELS = 20
@@ -152,7 +152,7 @@ const result = (name: TrialView['name'], passed: boolean, counts: Counts): Trial
 })
 
 /** Checks that a newly joined machine runs no remote tasks, and listens only on loopback. */
-export async function defaults(pair: Pair): Promise<TrialView> {
+export async function runDefaultsTrial(pair: DrillNodePair): Promise<TrialView> {
   const { peerAddresses, facadeUrls } = await pair.worker.client.status()
   const beyond = [...peerAddresses, ...facadeUrls].filter((address) => !address.includes('/127.0.0.1'))
   const counts = { ...(await taskTraffic(pair)), 'ports beyond loopback': beyond.length }
@@ -160,10 +160,10 @@ export async function defaults(pair: Pair): Promise<TrialView> {
 }
 
 /** Only measures cancel latencies. `populi rollout check` evaluates them, so that a busy machine does not fail the drill. */
-export async function cancels({
+export async function runCancelTrial({
   submitter,
   worker,
-}: Pair): Promise<{ trial: TrialView; cancelsMs: number[] }> {
+}: DrillNodePair): Promise<{ trial: TrialView; cancelsMs: number[] }> {
   const { client } = submitter
   const cancelsMs: number[] = []
   for (let count = 0; count < CANCELS; count++) {
@@ -181,7 +181,7 @@ export async function cancels({
   return { trial: result('cancel', cancelsMs.length === CANCELS, counts), cancelsMs }
 }
 
-export async function secrets({ submitter, worker }: Pair): Promise<TrialView> {
+export async function runSecretsTrial({ submitter, worker }: DrillNodePair): Promise<TrialView> {
   const texts = (await Promise.all([submitter, worker].map(telemetryOf))).flat()
   const lines = texts.flatMap((text) => text.split('\n'))
   const found = lines.filter((line) => line.includes(worker.secret)).length
@@ -196,10 +196,10 @@ async function telemetryOf(node: DrillNode): Promise<readonly string[]> {
 }
 
 /** The first run writes its process id to a file and waits. The second run fails if that process is still alive. */
-const ONE_OWNER = `if [ -e "$0" ]; then ${failsIfAlive('$(cat "$0")')}; else echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 60; fi`
+const ONE_OWNER = `if [ -e "$0" ]; then ${buildProcessGoneCheck('$(cat "$0")')}; else echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 60; fi`
 
 /** Kills the worker during a task, which must then run locally and have one result. */
-export async function lostWorker({ submitter, worker }: Pair): Promise<TrialView> {
+export async function runLostWorkerTrial({ submitter, worker }: DrillNodePair): Promise<TrialView> {
   const mark = join(worker.dataDir, 'first-run')
   const command = worker.command('sh', '-c', ONE_OWNER, mark)
   const task = await submitter.client.submit({ ...command, fallback: 'local', demand: {} })

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import { LIMITS } from '../../../base/index.ts'
-import { momentText as moment } from '../../../base/values/index.ts'
+import { formatLocalTime as moment } from '../../../base/values/index.ts'
 import { addCommand, type Cli, numberOption } from '../../../cli/index.ts'
 import { type Column, renderTable } from '../../../cli/render/index.ts'
-import { isReaction, ROLLOUT_CALLS, wrongIds } from '../spec.ts'
+import { findWrongReactionIds, isReaction, ROLLOUT_CALLS } from '../spec.ts'
 
 const REACTIONS_SHOWN = 50
 
@@ -46,7 +46,7 @@ async function list(cli: Cli): Promise<void> {
     sinceUnixMs: undefined,
     limit: LIMITS.eventsKept,
   })
-  const wrong = wrongIds(entries)
+  const wrong = findWrongReactionIds(entries)
   const newest = entries
     .filter(isReaction)
     .slice(-REACTIONS_SHOWN)

@@ -2,18 +2,18 @@
 
 import { type NodeId, workTypeOf } from '../../../base/index.ts'
 import type { NodeEvent } from '../../../node/control/index.ts'
-import { fitsMatrix, type Surface } from '../../../placement/index.ts'
+import { isWorkTypeAllowed, type Surface } from '../../../placement/index.ts'
 import { type TaskRecord, traceIdOf } from '../../../task/index.ts'
 import {
   type DrillView,
+  findWrongReactionIds,
   type GatedFeature,
   type GateView,
   isReaction,
   type TrialView,
   type Verdict,
-  wrongIds,
 } from '../spec.ts'
-import { cancelsOf, offersToOthers, p95, type Statistics, type Tally } from './statistics.ts'
+import { cancelLatenciesMsOf, type FailureTally, offersToOthers, p95, type Statistics } from './statistics.ts'
 
 export const WEEK_MS = 7 * 24 * 3_600_000
 /** A rate of 5 % needs at least 20 samples. */
@@ -26,7 +26,7 @@ const RETURN_MS_MAX = 10_000
 const LATE_PERCENT_MAX = 1
 
 /** The current state of the other modules of the node. */
-export interface Surroundings {
+export interface MachineEvidence {
   readonly version: string
   readonly drill: DrillView | undefined
   readonly gatesOpen: boolean
@@ -41,13 +41,13 @@ export interface Surroundings {
   readonly rulesWithoutText: readonly string[]
 }
 
-export interface Evidence extends Surroundings {
+export interface Evidence extends MachineEvidence {
   readonly self: NodeId
   readonly nowUnixMs: number
   /** The statistics of the current stage, or of the last week if there is no rollout. */
   readonly figures: Statistics
   /** Local tasks of all stages, because hardly any run locally in the last stages. */
-  readonly home: Tally
+  readonly home: FailureTally
   /** The ended tasks and the events of the last four weeks, as far as they are kept. */
   readonly ended: readonly TaskRecord[]
   readonly events: readonly NodeEvent[]
@@ -65,7 +65,7 @@ const tooFew = (count: number, min: number, what: string): Finding => [
   'not_yet',
   `${count} of ${min} ${what} so far`,
 ]
-const percent = ({ ended, failed }: Tally): number => (100 * failed) / ended
+const percent = ({ ended, failed }: FailureTally): number => (100 * failed) / ended
 
 const freshDrill = ({ drill, version, nowUnixMs }: Evidence): DrillView | undefined =>
   drill?.version === version && Math.abs(nowUnixMs - drill.atUnixMs) <= WEEK_MS ? drill : undefined
@@ -86,7 +86,7 @@ function drill(evidence: Evidence): Finding {
 function matrix({ runningElsewhere, gatesOpen, figures }: Evidence): Finding {
   for (const { record, surface } of runningElsewhere) {
     const workType = workTypeOf(record.demand)
-    if (!fitsMatrix(workType, surface, { gatesOpen, isNamed: record.on !== undefined }))
+    if (!isWorkTypeAllowed(workType, surface, { gatesOpen, isNamed: record.on !== undefined }))
       return ['no_go', `task ${record.taskId} (${workType}) runs on ${record.attempt?.nodeId} (${surface})`]
   }
   if (runningElsewhere.length + figures.remote.ended === 0) return NO_REMOTE_TASK
@@ -163,13 +163,13 @@ function secrets(evidence: Evidence): Finding {
 }
 
 function interrupts({ ended }: Evidence): Finding {
-  const cancelsMs = ended.filter(({ replacedBy }) => replacedBy !== undefined).flatMap(cancelsOf)
+  const cancelsMs = ended.filter(({ replacedBy }) => replacedBy !== undefined).flatMap(cancelLatenciesMsOf)
   return cancelsMs.length === 0 ? undefined : cancelTimes(cancelsMs)
 }
 
 /** Too many bad samples are a no-go even before the minimum count is reached, because the missing ones could not change the result. */
 function shareOfBad(
-  tally: Tally,
+  tally: FailureTally,
   min: number,
   percentMax: number,
   [what, bad]: readonly [string, string],
@@ -181,7 +181,7 @@ function shareOfBad(
 }
 
 function reactions({ events }: Evidence): Finding {
-  const [all, wrong] = [events.filter(isReaction), wrongIds(events)]
+  const [all, wrong] = [events.filter(isReaction), findWrongReactionIds(events)]
   const failed = all.filter(({ sequence }) => wrong.has(sequence)).length
   return shareOfBad({ ended: all.length, failed }, SAMPLES_MIN, WRONG_PERCENT_MAX, [
     'reactions',

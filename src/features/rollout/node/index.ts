@@ -4,19 +4,19 @@ import { CodedError } from '../../../base/index.ts'
 import { ownInterfaces } from '../../../net/interfaces/index.ts'
 import { loadSecrets, secretFiles } from '../../../node/config/index.ts'
 import { nodeKeyPath, rootKeyPath } from '../../../node/identity/index.ts'
-import { type Host, type Parts, problemOf, VERSION } from '../../../node/index.ts'
+import { errorToBanner, type FeatureParts, type Host, VERSION } from '../../../node/index.ts'
 import { artifactsFeature } from '../../artifacts/index.ts'
 import { otelFeature } from '../../otel/index.ts'
 import { reactionsFeature } from '../../reactions/index.ts'
 import type { ROLLOUT_CALLS } from '../spec.ts'
-import type { Surroundings } from './gates.ts'
+import type { MachineEvidence } from './gates.ts'
 import { exposedFiles, exposedUrls, readDrill } from './machine-evidence.ts'
 import { Rollout } from './rollout.ts'
 
 /** A shorter token could match an ordinary word in an event. */
 const SECRET_CHARS_MIN = 12
 
-export function create(host: Host): Parts<typeof ROLLOUT_CALLS> {
+export function create(host: Host): FeatureParts<typeof ROLLOUT_CALLS> {
   const { tokens, jwtSecret, bootstrapToken } = loadSecrets(process.env)
   const secrets = [...Object.values(tokens), jwtSecret, bootstrapToken].flatMap((secret) => secret ?? [])
   const rollout = new Rollout({
@@ -29,14 +29,14 @@ export function create(host: Host): Parts<typeof ROLLOUT_CALLS> {
   host.onStop(() => rollout.stop())
   return {
     handlers: { rollout: (request) => rollout.ask(request) },
-    problems: () => (rollout.isUnderWay ? [problemOf(new CodedError('problem.rollout'))] : []),
+    problems: () => (rollout.isUnderWay ? [errorToBanner(new CodedError('problem.rollout'))] : []),
   }
 }
 
 async function surroundingsOf(
   { dataDir, config, switches, listening, facadeUrls, use }: Host,
   hasTokens: boolean,
-): Promise<Surroundings> {
+): Promise<MachineEvidence> {
   const files = [
     nodeKeyPath(dataDir),
     rootKeyPath(dataDir),

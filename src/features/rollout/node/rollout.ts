@@ -21,24 +21,30 @@ import type {
 import type { TaskRecord } from '../../../task/index.ts'
 import {
   type Canary,
-  type CanaryWish,
+  type CanaryOptions,
   type GatedFeature,
   isReaction,
   type RolloutRequest,
   type RolloutView,
   type StageView,
 } from '../spec.ts'
-import { firstCanary, fromShare, hasSession, hasTask, nextCanary } from './canary.ts'
-import { type Evidence, judgeGates, type Surroundings, WEEK_MS } from './gates.ts'
+import {
+  canaryIncludesSession,
+  canaryIncludesTask,
+  firstCanary,
+  minCanaryShareOf,
+  nextCanary,
+} from './canary.ts'
+import { type Evidence, judgeGates, type MachineEvidence, WEEK_MS } from './gates.ts'
 import { type Stage, Stages, type StagesInit } from './stages.ts'
 import {
-  joined,
+  addFailureTallies,
+  mergeStageStatistics,
   NO_STATISTICS,
   p95,
   type Statistics,
   statisticsOfEvent,
   statisticsOfTask,
-  sum,
 } from './statistics.ts'
 
 const TASK_ENDS: ReadonlySet<string> = new Set(['task:completed', 'task:failed', 'task:cancelled'])
@@ -55,7 +61,7 @@ interface RolloutInit extends StagesInit {
   readonly node: { readonly submitter: Submitter; readonly queue: PlacementQueue }
   /** Values that must not appear in any event. */
   readonly secrets: readonly string[]
-  readonly surroundings: () => Promise<Surroundings>
+  readonly surroundings: () => Promise<MachineEvidence>
 }
 
 export class Rollout {
@@ -66,7 +72,7 @@ export class Rollout {
     this.init = init
     this.stages = new Stages(init)
     init.node.queue.isOutsideCanary = (task) =>
-      this.stages.canary !== undefined && !hasTask(this.stages.canary, task)
+      this.stages.canary !== undefined && !canaryIncludesTask(this.stages.canary, task)
     init.events.listen((event) => {
       if (this.stages.canary !== undefined) this.observe(event)
     })
@@ -103,7 +109,7 @@ export class Rollout {
     return this.stages.close()
   }
 
-  private next(around: Surroundings, wish: CanaryWish, anyway: string | undefined): Promise<void> {
+  private next(around: MachineEvidence, wish: CanaryOptions, anyway: string | undefined): Promise<void> {
     const { canary } = this.stages
     if (canary === undefined) throw new CodedError('rollout.not_started')
     const wider = nextCanary(canary, wish)
@@ -162,7 +168,9 @@ export class Rollout {
       ...this.endedOf(WEEK_MS).map((record) => statisticsOfTask(record, self)),
       ...this.eventsOf(WEEK_MS).flatMap((event) => statisticsOfEvent(event, secrets) ?? []),
     ]
-    return [{ sinceUnixMs: clock.wall() - WEEK_MS, figures: figures.reduce(joined, NO_STATISTICS) }]
+    return [
+      { sinceUnixMs: clock.wall() - WEEK_MS, figures: figures.reduce(mergeStageStatistics, NO_STATISTICS) },
+    ]
   }
 
   /** A task counts only once its end is on disk, because its end event is recorded only then. */
@@ -179,7 +187,7 @@ export class Rollout {
     return this.init.events.query({ kinds: [], node: undefined, sinceUnixMs, limit: Number.MAX_SAFE_INTEGER })
   }
 
-  private evidence(around: Surroundings): Evidence {
+  private evidence(around: MachineEvidence): Evidence {
     const { self, clock, node } = this.init
     const all = this.soFar().map(({ figures }) => figures)
     const others = node.queue.members().filter((member) => !member.self && member.connected)
@@ -193,20 +201,20 @@ export class Rollout {
       nowUnixMs: clock.wall(),
       runningElsewhere,
       figures: present(all.at(-1), 'the present stage'),
-      home: all.map(({ home }) => home).reduce(sum),
+      home: all.map(({ home }) => home).reduce(addFailureTallies),
       ended: this.endedOf(EVIDENCE_MS),
       events: this.eventsOf(EVIDENCE_MS),
     }
   }
 
-  private view(around: Surroundings, feature: GatedFeature | undefined): RolloutView {
+  private view(around: MachineEvidence, feature: GatedFeature | undefined): RolloutView {
     const { node, switches } = this.init
     const { canary, all } = this.stages
     const sessions = [...new Set(node.submitter.records().map(({ demand }) => demand.session ?? ''))]
       .map((name) => ({
         name,
-        isIn: canary === undefined || hasSession(canary, name),
-        fromShare: fromShare(name),
+        isIn: canary === undefined || canaryIncludesSession(canary, name),
+        fromShare: minCanaryShareOf(name),
       }))
       .sort((one, other) => one.fromShare - other.fromShare)
     const offBecause = switches.view.switches.find(({ name }) => name === 'remote')?.because ?? []

@@ -16,20 +16,20 @@ export const statisticsSchema = z.object({
   secrets: optional(text),
 })
 export type Statistics = z.infer<typeof statisticsSchema>
-export type Tally = Statistics['home']
+export type FailureTally = Statistics['home']
 
 const NONE = { ended: 0, failed: 0 }
 export const NO_STATISTICS: Statistics = { remote: NONE, home: NONE, cancelsMs: [] }
 
-export const sum = (one: Tally, other: Tally): Tally => ({
+export const addFailureTallies = (one: FailureTally, other: FailureTally): FailureTally => ({
   ended: one.ended + other.ended,
   failed: one.failed + other.failed,
 })
 
-export function joined(older: Statistics, newer: Statistics): Statistics {
+export function mergeStageStatistics(older: Statistics, newer: Statistics): Statistics {
   return {
-    remote: sum(older.remote, newer.remote),
-    home: sum(older.home, newer.home),
+    remote: addFailureTallies(older.remote, newer.remote),
+    home: addFailureTallies(older.home, newer.home),
     cancelsMs: [...older.cancelsMs, ...newer.cancelsMs].slice(-LIMITS.stageCancelsMax),
     owner: newer.owner ?? older.owner,
     secrets: newer.secrets ?? older.secrets,
@@ -43,19 +43,19 @@ export const offersToOthers = ({ history }: TaskRecord, self: NodeId): TaskRecor
   history.filter(({ state, node }) => state === 'offered' && node !== self)
 
 /** Excludes tasks that never ran, whose instant cancel would skew the statistics, and tasks ended by Ctrl-C, where the command decides how long that takes. */
-export const cancelsOf = ({ starts, runs, isInterrupted }: TaskRecord): readonly number[] =>
+export const cancelLatenciesMsOf = ({ starts, runs, isInterrupted }: TaskRecord): readonly number[] =>
   starts === 0 || isInterrupted === true ? [] : [cancelLatencyMs(runs) ?? []].flat()
 
 /** @param record of a task that has ended. */
 export function statisticsOfTask(record: TaskRecord, self: NodeId): Statistics {
   const { state, history, attempts } = record
   const figures = { ...NO_STATISTICS, owner: violationOf(record, self) }
-  const tally = (hasFailed: boolean): Tally =>
+  const tally = (hasFailed: boolean): FailureTally =>
     state === 'cancelled' || attempts === 0 ? NONE : { ended: 1, failed: Number(hasFailed) }
   const hasFailed = state === 'failed' && !isFaultOfCommand(record)
   if (offersToOthers(record, self).length === 0) return { ...figures, home: tally(hasFailed) }
   const remote = tally(hasFailed || history.some((change) => change.state === 'fallback'))
-  return { ...figures, remote, cancelsMs: cancelsOf(record) }
+  return { ...figures, remote, cancelsMs: cancelLatenciesMsOf(record) }
 }
 
 /** A nonzero exit code or a missing program is not a failure of the mesh. */

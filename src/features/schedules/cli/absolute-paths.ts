@@ -1,5 +1,5 @@
 /** Finds absolute paths in a schedule, whose command may run on machines with different folders (ADR 0067). */
-import type { GivenSchedule } from '../spec.ts'
+import type { ScheduleInput } from '../spec.ts'
 
 /** Skips system folders, which are the same on every machine, and a slash after a closing quote, which only continues a word. */
 const ABSOLUTE =
@@ -30,7 +30,7 @@ interface AbsolutePath {
   readonly keys: readonly string[]
 }
 
-export function firstAbsolutePath({ argv, cwd = '', env, demand }: GivenSchedule): AbsolutePath | undefined {
+export function firstAbsolutePath({ argv, cwd = '', env, demand }: ScheduleInput): AbsolutePath | undefined {
   // An image has the same paths on every machine.
   if (demand?.resources?.image !== undefined) return undefined
   for (const [key, text] of Object.entries({ command: argv.join(' '), cwd })) {

@@ -1,13 +1,13 @@
 /** Renders schedules and their runs. All times are in the zone of their schedule. */
 
 import { commandLine, LIMITS } from '../../../base/index.ts'
-import { durationText as duration } from '../../../base/values/index.ts'
+import { formatDuration as duration } from '../../../base/values/index.ts'
 import {
   type Colour,
   type Column,
+  formatTaskRequirements,
+  joinWithAnd,
   limitsText,
-  listed,
-  needsText,
   printable,
   renderFields,
   renderTable,
@@ -42,7 +42,7 @@ const dueText = (schedule: ScheduleView, { dueUnixMs, beganUnixMs }: ScheduleRun
   dueUnixMs === undefined ? `${timeText(schedule, beganUnixMs)} by hand` : timeText(schedule, dueUnixMs)
 
 /** Such as `completed after 4 min` or `failed after 2 s: exit code 3`. */
-export function resultText({
+export function formatScheduleRunResult({
   state,
   times = 1,
   tookMs,
@@ -66,20 +66,20 @@ export function resultText({
 const colourOf = ({ state }: ScheduleRunView): Colour =>
   state === 'missed' || state === 'waiting' ? 'yellow' : stateColour(state)
 
-export const unheardText = (name: string, node: string): string =>
+export const formatUndeliveredChange = (name: string, node: string): string =>
   printable(
     `${node} is out of reach and has not heard of this change; if it is on, it runs ${name} as before`,
   )
 
 /** When and where the schedule runs next, printed after a change. */
-export function outlookText(schedule: ScheduleView): string {
+export function formatNextRuns(schedule: ScheduleView): string {
   const { name, version, paused, nextUnixMs, machines, settings } = schedule
   const subject = version === 1 ? name : `${name} (version ${version})`
   if (paused) return `${subject} is paused until \`populi schedule resume ${name}\`.\n`
   if (nextUnixMs === undefined || machines.length === 0) return `${subject} has no next run.\n`
-  const where = `${machines.length === 1 ? '' : 'one of '}${listed(machines)}`
+  const where = `${machines.length === 1 ? '' : 'one of '}${joinWithAnd(machines)}`
   const later = (schedule.comingUnixMs ?? []).slice(1).map((time) => timeText(schedule, time))
-  const then = later.length === 0 ? '' : `Then on ${listed(later)}.\n`
+  const then = later.length === 0 ? '' : `Then on ${joinWithAnd(later)}.\n`
   return `${subject} runs next on ${timeText(schedule, nextUnixMs)} (${settings?.zone}), on ${where}.\n${then}`
 }
 
@@ -91,7 +91,7 @@ const COLUMNS: readonly Column<ScheduleView>[] = [
   { title: 'NODE', cell: ({ runs }) => runs[0]?.node },
   {
     title: 'RESULT',
-    cell: ({ runs }) => runs[0] && resultText(runs[0]),
+    cell: ({ runs }) => runs[0] && formatScheduleRunResult(runs[0]),
     colour: ({ runs }) => runs[0] && colourOf(runs[0]),
   },
 ]
@@ -118,7 +118,7 @@ export function renderSchedule(schedule: ScheduleView, display: Display): string
       machines.join(', ') ||
         (settings?.on === undefined ? 'none' : `only ${settings.on}, which cannot run it`),
     ],
-    ['needs', needsText(demand)],
+    ['needs', formatTaskRequirements(demand)],
     ['limits', limitsText(demand)],
     ['folder', cwd],
     ['variables', variables.join(', ') || undefined],
@@ -132,7 +132,7 @@ export function renderSchedule(schedule: ScheduleView, display: Display): string
     { title: 'DUE', cell: (run) => dueText(schedule, run) },
     { title: 'VERSION', align: 'right', cell: (run) => run.version },
     { title: 'NODE', cell: ({ node }) => node },
-    { title: 'RESULT', cell: resultText, colour: colourOf },
+    { title: 'RESULT', cell: formatScheduleRunResult, colour: colourOf },
   ]
   const versionColumns: readonly Column<ScheduleVersionView>[] = [
     { title: 'VERSION', align: 'right', cell: (one) => one.version },

@@ -7,12 +7,12 @@ import {
   addTaskFlags,
   buildRequest,
   type Cli,
+  createOptionParser,
   envOption,
-  optionOf,
   type TaskFlags,
 } from '../../../cli/index.ts'
 import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
-import type { GivenSchedule } from '../spec.ts'
+import type { ScheduleInput } from '../spec.ts'
 
 /** A missed nightly run can catch up during the following day. */
 const LATE_MS_DEFAULT = 86_400_000
@@ -24,11 +24,11 @@ export interface ScheduleOptions extends TaskFlags {
   readonly absolutePaths?: boolean
 }
 
-export function scheduleOf(
+export function buildScheduleFromOptions(
   cli: Pick<Cli, 'io' | 'taskOptions'>,
   options: ScheduleOptions,
   words: readonly string[],
-): GivenSchedule {
+): ScheduleInput {
   const { argv, env, cwd, on, demand, timeoutMs, retries } = buildRequest(cli, options, words)
   const { cron, zone = zoneHere(), late: lateMs = LATE_MS_DEFAULT } = options
   const secrets = options.secret?.length
@@ -64,7 +64,7 @@ export function addScheduleOptions({ taskOptions }: Pick<Cli, 'taskOptions'>, co
     .option(
       '--late <duration>',
       'make up for the newest missed time if it is not older than this; 0 never does (default: 24h)',
-      optionOf('--late', durationKind({ minMs: 0, maxMs: LIMITS.scheduleLateMsMax })),
+      createOptionParser('--late', durationKind({ minMs: 0, maxMs: LIMITS.scheduleLateMsMax })),
     )
     .option(
       '--absolute-paths',

@@ -1,39 +1,45 @@
 import type { Command } from 'commander'
 import { CodedError, present } from '../../../base/index.ts'
-import { momentText as moment } from '../../../base/values/index.ts'
+import { formatLocalTime as moment } from '../../../base/values/index.ts'
 import {
   addCommand,
   addParentCommand,
   type Cli,
   type CliFeature,
   type CommandText,
-  canAsk,
+  type CompletionSource,
+  canPromptUser,
+  checkNodeSupportsRequest,
+  confirmWithUser,
   EXIT_FAILED,
   envOption,
   exitCodeOf,
-  inShell,
-  isAgreed,
   needsShell,
   numberOption,
   printLog,
-  refuseForOlderNode,
-  sayUnreplaced,
   tailOption,
-  type Values,
+  warnAboutUnreplacedPaths,
+  wrapInShell,
 } from '../../../cli/index.ts'
 import { ago, printable } from '../../../cli/render/index.ts'
 import type { LogRequest } from '../../../node/control/index.ts'
 import {
-  type GivenSchedule,
   SCHEDULE_CALLS,
+  type ScheduleInput,
   type ScheduleLogRequest,
   type ScheduleRequest,
   type SchedulesView,
   type ScheduleView,
 } from '../spec.ts'
 import { firstAbsolutePath } from './absolute-paths.ts'
-import { outlookText, renderSchedule, renderSchedules, resultText, unheardText } from './render.ts'
-import { addScheduleOptions, type ScheduleOptions, scheduleOf } from './schedule-options.ts'
+import {
+  formatNextRuns,
+  formatScheduleRunResult,
+  formatUndeliveredChange,
+  renderSchedule,
+  renderSchedules,
+} from './render.ts'
+import { addScheduleOptions, buildScheduleFromOptions, type ScheduleOptions } from './schedule-options.ts'
 
 const NUMBER_MAX = 2 ** 32
 
@@ -73,11 +79,11 @@ function addAdd(cli: Cli, group: Command): void {
       "populi schedule add report --cron '0 8 * * mon-fri' --zone Europe/Berlin --late 2h -- sh -c 'report | mail me'",
     ],
     run: async (options, [name = '', ...words]) => {
-      const settings = scheduleOf(cli, options, words)
+      const settings = buildScheduleFromOptions(cli, options, words)
       refuseWhatWouldFail(settings, options)
       const replaces = options.replace === true
-      await ask(cli, { does: 'add', name, settings, replaces }, outlookText)
-      await sayUnreplaced(cli, settings)
+      await ask(cli, { does: 'add', name, settings, replaces }, formatNextRuns)
+      await warnAboutUnreplacedPaths(cli, settings)
     },
   })
     .argument('<name>', 'name of the schedule')
@@ -87,9 +93,9 @@ function addAdd(cli: Cli, group: Command): void {
 }
 
 /** These mistakes would otherwise show only at the first due time. */
-function refuseWhatWouldFail(settings: GivenSchedule, { on, absolutePaths = false }: ScheduleOptions): void {
+function refuseWhatWouldFail(settings: ScheduleInput, { on, absolutePaths = false }: ScheduleOptions): void {
   if (needsShell(settings.argv))
-    throw new CodedError('schedule.needs_shell', { command: inShell(settings.argv) })
+    throw new CodedError('schedule.needs_shell', { command: wrapInShell(settings.argv) })
   const found = on !== undefined || absolutePaths ? undefined : firstAbsolutePath(settings)
   if (found !== undefined) throw new CodedError('schedule.absolute_path', { what: found.what })
 }
@@ -110,7 +116,7 @@ function addList(cli: Cli, parent: Command, name: string): void {
   })
 }
 
-const scheduleNames: Values = async (clientOf) =>
+const scheduleNames: CompletionSource = async (clientOf) =>
   (await clientOf(SCHEDULE_CALLS).schedules({ does: 'list' })).schedules.map(({ name }) => name)
 
 /** Adds a command whose only argument is the name of a schedule. */
@@ -178,16 +184,16 @@ function addRuns(cli: Cli, group: Command): void {
 
 function addChanges(cli: Cli, group: Command): void {
   addNamed(cli, group, ['pause', 'begin no runs until the schedule is resumed'], (name) =>
-    ask(cli, { does: 'pause', name }, outlookText),
+    ask(cli, { does: 'pause', name }, formatNextRuns),
   )
   addNamed(cli, group, ['resume', 'end a pause; its due times are not made up for'], (name) =>
-    ask(cli, { does: 'resume', name }, outlookText),
+    ask(cli, { does: 'resume', name }, formatNextRuns),
   )
   addNamed<{ to?: number }>(
     cli,
     group,
     ['rollback', 'make the version before the present one the next version'],
-    (name, { to: version }) => ask(cli, { does: 'rollback', name, version }, outlookText),
+    (name, { to: version }) => ask(cli, { does: 'rollback', name, version }, formatNextRuns),
   ).option(
     '--to <version>',
     'an older version, from `populi schedule show`',
@@ -218,12 +224,12 @@ async function adopt(cli: Cli, name: string, yes: boolean): Promise<void> {
   if (schedule?.isOrphaned === true) {
     const text = renderSchedule({ ...schedule, runs: [], olderVersions: [] }, cli.display)
     if (!cli.json) await cli.say(text)
-    if (!yes && !canAsk(cli))
+    if (!yes && !canPromptUser(cli))
       throw new CodedError('schedule.unread', { name: schedule.name, author: schedule.author })
     const question = `${printable(schedule.author)} has left the mesh. Run this command in the name of this machine?`
-    if (!yes && !(await isAgreed(cli, '', question, name))) return
+    if (!yes && !(await confirmWithUser(cli, '', question, name))) return
   }
-  await ask(cli, { does: 'adopt', name, seen }, outlookText)
+  await ask(cli, { does: 'adopt', name, seen }, formatNextRuns)
 }
 
 const newestRun = ({ name, runs }: ScheduleView): string => `Run ${runs[0]?.run} of ${name}`
@@ -233,7 +239,7 @@ async function ask(
   request: ScheduleRequest,
   render: (schedule: ScheduleView) => string,
 ): Promise<ScheduleView> {
-  if ('settings' in request) await refuseForOlderNode(cli, request.settings)
+  if ('settings' in request) await checkNodeSupportsRequest(cli, request.settings)
   const view = await cli.clientOf(SCHEDULE_CALLS).schedules(request)
   const schedule = present(view.schedules[0], 'the schedule in the answer')
   const { noLeaderSinceUnixMs, unheardBy } = view
@@ -244,7 +250,7 @@ async function ask(
 }
 
 async function sayUnheard(cli: Cli, name: string, node: string | undefined): Promise<void> {
-  if (node !== undefined && !cli.json) await cli.say(`populi: ${unheardText(name, node)}\n`)
+  if (node !== undefined && !cli.json) await cli.say(`populi: ${formatUndeliveredChange(name, node)}\n`)
 }
 
 async function sayBlockers(
@@ -276,11 +282,11 @@ async function followRun(cli: Cli, { name, runs }: ScheduleView): Promise<void> 
   const { state, node = 'no machine' } = ended
   cli.exitCode = state === 'missed' || state === 'waiting' ? EXIT_FAILED : exitCodeOf({ ...ended, state })
   if (cli.json) await cli.answer(ended, () => '')
-  else await cli.say(`populi: run ${run} of ${name} on ${node} ${resultText(ended)}\n`)
+  else await cli.say(`populi: run ${run} of ${name} on ${node} ${formatScheduleRunResult(ended)}\n`)
 }
 
 /** Lists the schedules authored by these machines. Errors are ignored, because they must not fail an expulsion. */
-export const schedulesBy: NonNullable<CliFeature['endsWith']> = async (cli, authors) => {
+export const listSchedulesByAuthors: NonNullable<CliFeature['endsWith']> = async (cli, authors) => {
   const view = await cli
     .clientOf(SCHEDULE_CALLS)
     .schedules({ does: 'list' })

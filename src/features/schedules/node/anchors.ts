@@ -6,10 +6,15 @@
 
 import { lastDueRunOf, type Schedule, type ScheduleStep } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, type TaskId, unixMs } from '../../../base/index.ts'
-import { KEEP_SCHEDULES, type OwnRuns, type OwnSync, SYNC_SCHEDULE } from './own-schedules.ts'
+import {
+  type AnchorRunsReport,
+  type AnchorSyncRequest,
+  KEEP_SCHEDULES,
+  SYNC_SCHEDULE,
+} from './own-schedules.ts'
 import { namedMachineOf } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { readingOf } from './schedule-text.ts'
+import { parseScheduleText } from './schedule-text.ts'
 
 const REQUEST_TIMEOUT_MS = 2000
 
@@ -72,13 +77,13 @@ export class Anchors {
     return isLeaving && row.open === undefined ? { type: 'schedule.anchor', name } : undefined
   }
 
-  private async sync(row: Schedule, peer: PeerId, runs: boolean): Promise<OwnRuns | undefined> {
+  private async sync(row: Schedule, peer: PeerId, runs: boolean): Promise<AnchorRunsReport | undefined> {
     const { node } = this.context
     const [{ number: version, text }] = row.versions
     // The anchor may not have received the open run, so that run's due time is not reported as done.
     const open = row.open?.version === version ? row.open.dueUnixMs : undefined
     const doneUntilUnixMs = open === row.doneUntilUnixMs ? unixMs(open - 1) : row.doneUntilUnixMs
-    const question: OwnSync = {
+    const question: AnchorSyncRequest = {
       index: node.authority.machine.appliedIndex,
       name: row.name,
       ...(runs && { copy: { version, text, doneUntilUnixMs } }),
@@ -92,7 +97,7 @@ export class Anchors {
   }
 
   /** The next step towards recording the anchor's oldest run that the log lacks. */
-  private reportOf(row: Schedule, peer: PeerId, { runs }: OwnRuns): ScheduleStep | undefined {
+  private reportOf(row: Schedule, peer: PeerId, { runs }: AnchorRunsReport): ScheduleStep | undefined {
     const { name, versions, doneUntilUnixMs: done } = row
     const from = Math.max(lastDueRunOf(row), versions.at(-1)?.atUnixMs ?? 0)
     const until = this.context.clock.wall() + LIMITS.scheduleClocksApartMsMax
@@ -100,7 +105,7 @@ export class Anchors {
     const [oldest] = unlisted
     if (oldest === undefined) return undefined
     const { taskId, ...run } = oldest
-    const reading = readingOf(versions[0].text)
+    const reading = parseScheduleText(versions[0].text)
     // A list at its size limit may have dropped older runs, so earlier due times are not recorded as missed.
     const mayHaveGap = unlisted.length < LIMITS.scheduleRunsKeptMax && !row.isPaused
     if (mayHaveGap && !(reading instanceof CodedError)) {

@@ -4,12 +4,12 @@ import { createHash } from 'node:crypto'
 import type { ClientCommand, RunPlace, Schedule, ScheduleStep } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type TaskId, taskId, type UnixMs } from '../../../base/index.ts'
 import { PUNCTUAL_MS } from '../spec.ts'
-import type { Reading, Settings } from './schedule-text.ts'
+import type { ParsedSchedule, ScheduleSettings } from './schedule-text.ts'
 
 /** A catch-up run waits for the previous one to end, but at most this long. */
 const STAGGER_MS = 60_000
 
-export const lastChanceOf = (dueUnixMs: UnixMs, { lateMs }: Settings): number =>
+export const startDeadlineOf = (dueUnixMs: UnixMs, { lateMs }: ScheduleSettings): number =>
   dueUnixMs + Math.max(lateMs, PUNCTUAL_MS)
 
 /** The leader and the anchor derive the same task id from a due time, so the run executes once whichever of them begins it. */
@@ -18,20 +18,21 @@ export function taskOfDueTime(schedule: string, dueUnixMs: number): TaskId {
   return taskId(String(hash.readUIntBE(0, 6) + 1))
 }
 
-export const shortWhy = (text: string): string => text.slice(0, LIMITS.scheduleWhyCharsMax).toWellFormed()
+export const truncateRunReason = (text: string): string =>
+  text.slice(0, LIMITS.scheduleWhyCharsMax).toWellFormed()
 
 /** Whether this run delays the catch-up runs of other schedules. */
-export const holdsOthersUp = (
+export const delaysCatchUpRuns = (
   { dueUnixMs, beganUnixMs }: { dueUnixMs?: UnixMs | undefined; beganUnixMs: UnixMs },
   now: UnixMs,
 ): boolean =>
   dueUnixMs !== undefined && beganUnixMs - dueUnixMs > PUNCTUAL_MS && now - beganUnixMs < STAGGER_MS
 
 /** Keeps pending due times across a new version of a schedule, or reports them as missed. */
-export function dueAcrossVersions(
+export function carryOverDueTimes(
   row: Schedule,
-  before: Reading | CodedError,
-  next: Pick<Settings, 'cron' | 'zone'>,
+  before: ParsedSchedule | CodedError,
+  next: Pick<ScheduleSettings, 'cron' | 'zone'>,
   now: number,
 ): Pick<Extract<ClientCommand, { type: 'schedule.put' }>, 'keepsDue' | 'missed'> {
   if (row.isPaused || before instanceof CodedError) return {}
@@ -52,9 +53,9 @@ interface Situation {
   readonly findPlace: () => RunPlace | undefined
 }
 
-export function stepWhenDue(
+export function decideDueStep(
   row: Schedule,
-  { settings, timetable }: Reading,
+  { settings, timetable }: ParsedSchedule,
   situation: Situation,
 ): ScheduleStep | undefined {
   const { now, blocker = 'the mesh had no leader that could begin it' } = situation
@@ -62,13 +63,13 @@ export function stepWhenDue(
   const version = row.versions[0].number
   const miss = (dueUnixMs: UnixMs, why: string): ScheduleStep => {
     const times = timetable.count(done, dueUnixMs)
-    return { type: 'schedule.miss', name, version, dueUnixMs, times, why: shortWhy(why) }
+    return { type: 'schedule.miss', name, version, dueUnixMs, times, why: truncateRunReason(why) }
   }
   const dueUnixMs = timetable.newest(done, now)
   if (dueUnixMs === undefined) return undefined
   if (dueUnixMs <= takenOverUnixMs)
     return miss(dueUnixMs, 'it was due before a takeover, so the former leader may have run it')
-  const leftMs = lastChanceOf(dueUnixMs, settings) - now
+  const leftMs = startDeadlineOf(dueUnixMs, settings) - now
   if (leftMs < 0) return miss(dueUnixMs, blocker)
   const older = timetable.newest(done, dueUnixMs - 1)
   if (older !== undefined) return miss(older, blocker)

@@ -1,10 +1,10 @@
 /** Wires up the parts that run scheduled commands (docs/guides/schedules.md). */
 
-import { type Identity, orderKeysOf } from '../../../node/identity/index.ts'
-import { type OrderKeys, type Parts, type TaskIds, unpredictableTaskIds } from '../../../node/index.ts'
+import { createOrderSigner, type Identity } from '../../../node/identity/index.ts'
+import { type FeatureParts, type OrderKeys, type TaskIds, unpredictableTaskIds } from '../../../node/index.ts'
 import type { SCHEDULE_CALLS, ScheduleView } from '../spec.ts'
 import { OwnSchedules } from './own-schedules.ts'
-import { problemsOf } from './problems.ts'
+import { findScheduleProblems } from './problems.ts'
 import { RunHost } from './run-host.ts'
 import { RunOutput } from './run-output.ts'
 import type { ScheduleContext } from './schedule-context.ts'
@@ -22,13 +22,13 @@ interface SchedulesInit extends Omit<ScheduleContext, 'self' | 'keys' | 'meta' |
 /** Takes less than a whole `Host`, so that simulations can run it too. */
 export function create(
   init: SchedulesInit,
-): Parts<typeof SCHEDULE_CALLS> & { readonly service: ScheduleRequests } {
+): FeatureParts<typeof SCHEDULE_CALLS> & { readonly service: ScheduleRequests } {
   const {
     identity,
     registry,
     clock,
     taskIds = unpredictableTaskIds,
-    orderKeys: keys = orderKeysOf(identity.key, 'schedule'),
+    orderKeys: keys = createOrderSigner(identity.key, 'schedule'),
   } = init
   const logger = init.logger.child({ room: 'schedules' })
   const context: ScheduleContext = {
@@ -67,7 +67,7 @@ export function create(
     onLeaderTick: () => leader.tick(),
     isUnfitToLead: (peer) => leader.isUnfit(peer),
     runsSchedulesOf: (author) => host.runsFor(author),
-    problems: () => problemsOf(known(), clock.wall()),
+    problems: () => findScheduleProblems(known(), clock.wall()),
     cautions: () =>
       known().flatMap(({ name, warning }) =>
         warning === undefined ? [] : `in the schedule ${name}, ${warning}`,

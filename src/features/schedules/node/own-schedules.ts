@@ -4,17 +4,22 @@
  */
 
 import { z } from 'zod'
-import { runResultSchema, type Schedule, scheduleTextSchema, withReport } from '../../../authority/index.ts'
+import {
+  runResultSchema,
+  type Schedule,
+  scheduleTextSchema,
+  withReportedRun,
+} from '../../../authority/index.ts'
 import { CodedError, encode, LIMITS, taskId, type UnixMs, unixMs } from '../../../base/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
-import { EMPTY, peerRequest } from '../../../node/peers/index.ts'
+import { EMPTY_BODY, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import { savedItems } from '../../../store/index.ts'
-import { lastChanceOf, taskOfDueTime } from './due-times.ts'
-import { answerOf, type RunHost } from './run-host.ts'
-import { placeFor } from './run-placement.ts'
+import { loadSavedItems } from '../../../store/index.ts'
+import { startDeadlineOf, taskOfDueTime } from './due-times.ts'
+import { buildHostRunResponse, type RunHost } from './run-host.ts'
+import { placeScheduleRun } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { readingOf } from './schedule-text.ts'
+import { parseScheduleText } from './schedule-text.ts'
 
 const TICK_MS = 500
 /** A live leader begins a run within this time, or reports why it does not. */
@@ -31,7 +36,7 @@ type Copy = z.output<typeof copySchema>
 
 /** `index`: the leader's applied log index. If `copy` is absent, this machine stops running the schedule on its own. */
 const syncSchema = z.object({ index: z.int(), name, copy: copySchema.optional() })
-export type OwnSync = z.output<typeof syncSchema>
+export type AnchorSyncRequest = z.output<typeof syncSchema>
 
 const keepSchema = z.object({ index: z.int(), names: z.array(name).max(LIMITS.schedulesMax) })
 
@@ -47,7 +52,7 @@ const ownRunsSchema = z.object({
   isBusy: z.boolean(),
   runs: z.array(runSchema).max(LIMITS.scheduleRunsKeptMax),
 })
-export type OwnRuns = z.output<typeof ownRunsSchema>
+export type AnchorRunsReport = z.output<typeof ownRunsSchema>
 
 export const SYNC_SCHEDULE = peerRequest('schedules.own', {
   roles: ADMIN,
@@ -58,7 +63,7 @@ export const SYNC_SCHEDULE = peerRequest('schedules.own', {
 export const KEEP_SCHEDULES = peerRequest('schedules.keep', {
   roles: ADMIN,
   input: keepSchema,
-  output: EMPTY,
+  output: EMPTY_BODY,
 })
 
 export class OwnSchedules {
@@ -76,8 +81,8 @@ export class OwnSchedules {
     const { node, meta, logger } = context
     this.context = context
     this.host = host
-    this.copies = new Map(savedItems(meta, COPIES_KEY, z.tuple([name, copySchema]), 'schedule', logger))
-    this.ranUntil = new Map(savedItems(meta, RAN_KEY, z.tuple([name, time]), 'due time', logger))
+    this.copies = new Map(loadSavedItems(meta, COPIES_KEY, z.tuple([name, copySchema]), 'schedule', logger))
+    this.ranUntil = new Map(loadSavedItems(meta, RAN_KEY, z.tuple([name, time]), 'due time', logger))
     node.rpc.handle(SYNC_SCHEDULE, (asked) => this.sync(asked))
     node.rpc.handle(KEEP_SCHEDULES, async ({ index, names }) => {
       this.refuseStale(index, '')
@@ -121,7 +126,7 @@ export class OwnSchedules {
     return last > this.context.clock.wall() + LIMITS.scheduleClocksApartMsMax ? 0 : last
   }
 
-  private async sync({ index, name: schedule, copy }: OwnSync): Promise<OwnRuns> {
+  private async sync({ index, name: schedule, copy }: AnchorSyncRequest): Promise<AnchorRunsReport> {
     const { scheduler, config } = this.context
     this.refuseStale(index, schedule)
     this.heardAt.set(schedule, scheduler.now())
@@ -138,19 +143,19 @@ export class OwnSchedules {
       const { result } = run
       if (open?.place?.taskId === id && result !== undefined)
         return { ...closed, ended: [{ ...open, result }, ...known.ended] }
-      return withReport(known, { ...run, place: { peer, taskId: taskId(id) } }) ?? known
+      return withReportedRun(known, { ...run, place: { peer, taskId: taskId(id) } }) ?? known
     }, row)
   }
 
-  private runsOf(schedule: string): OwnRuns['runs'] {
+  private runsOf(schedule: string): AnchorRunsReport['runs'] {
     const { submitter } = this.context.node
-    const runs = submitter.records().flatMap((record): OwnRuns['runs'] => {
+    const runs = submitter.records().flatMap((record): AnchorRunsReport['runs'] => {
       const due = record.schedule?.name === schedule ? record.schedule.due : undefined
       if (due === undefined) return []
       const { version, atUnixMs: dueUnixMs } = due
       const run = { version, dueUnixMs, beganUnixMs: record.createdUnixMs, taskId: record.taskId }
       if (submitter.get(record.taskId)?.isSettled !== true) return record.starts > 0 ? [run] : []
-      const answer = answerOf(record)
+      const answer = buildHostRunResponse(record)
       return [
         { ...run, result: answer.type === 'ended' ? answer.result : { state: 'failed', why: answer.why } },
       ]
@@ -200,16 +205,17 @@ export class OwnSchedules {
 
   private beginIfDue(schedule: string, { version, text, doneUntilUnixMs }: Copy, silentMs: number): void {
     const { clock, self, node, logger } = this.context
-    const reading = readingOf(text)
+    const reading = parseScheduleText(text)
     if (reading instanceof CodedError) return
     const { settings, timetable } = reading
     const now = clock.wall()
     const dueUnixMs = timetable.newest(Math.max(doneUntilUnixMs, this.lastRunOf(schedule)), now - silentMs)
-    if (dueUnixMs === undefined || now > lastChanceOf(dueUnixMs, settings)) return
+    if (dueUnixMs === undefined || now > startDeadlineOf(dueUnixMs, settings)) return
     const id = taskOfDueTime(schedule, dueUnixMs)
     if (node.submitter.get(id) !== undefined) return this.ran(schedule, dueUnixMs)
     if (this.host.isBusy(schedule) || !this.host.runsFor(text.author) || settings.on === undefined) return
-    if (placeFor(this.context, { name: schedule, settings, author: text.author })?.peer !== self) return
+    if (placeScheduleRun(this.context, { name: schedule, settings, author: text.author })?.peer !== self)
+      return
     try {
       this.host.submit({ name: schedule, taskId: id, dueUnixMs, text, version }, true)
     } catch (thrown) {

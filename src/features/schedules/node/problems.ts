@@ -2,7 +2,7 @@
 
 import { CodedError } from '../../../base/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
-import { problemOf } from '../../../node/index.ts'
+import { errorToBanner } from '../../../node/index.ts'
 import type { ScheduleView } from '../spec.ts'
 
 /** Longer than the delay caused by a machine restart or a leader change. */
@@ -31,9 +31,9 @@ function describeProblem(schedule: ScheduleView, now: number): CodedError | unde
   return new CodedError('problem.schedule_failing', { name, result: result + before })
 }
 
-export function problemsOf(schedules: readonly ScheduleView[], now: number): readonly BannerView[] {
+export function findScheduleProblems(schedules: readonly ScheduleView[], now: number): readonly BannerView[] {
   return schedules.flatMap((schedule) => {
     const error = describeProblem(schedule, now)
-    return error === undefined ? [] : { ...problemOf(error), schedule: schedule.name }
+    return error === undefined ? [] : { ...errorToBanner(error), schedule: schedule.name }
   })
 }

@@ -7,14 +7,14 @@
 import { z } from 'zod'
 import { runResultSchema, scheduleTextSchema } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, taskId, type UnixMs, unixMs } from '../../../base/index.ts'
-import { batchFields, type Submission, workOf } from '../../../node/index.ts'
+import { batchFields, buildTaskWork, type Submission } from '../../../node/index.ts'
 import { peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { hasSecrets, type TaskRecord } from '../../../task/index.ts'
-import { lastChanceOf, shortWhy, taskOfDueTime } from './due-times.ts'
+import { startDeadlineOf, taskOfDueTime, truncateRunReason } from './due-times.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { MISSING_SECRETS, missingHere } from './schedule-secrets.ts'
-import { isGenuine, settingsOf } from './schedule-text.ts'
+import { listMissingLocalSecrets, MISSING_SECRETS } from './schedule-secrets.ts'
+import { hasValidScheduleSignature, parseScheduleSettings } from './schedule-text.ts'
 
 /** The latest time that a `Date` can have. */
 const DATE_MS_MAX = 8.64e15
@@ -30,7 +30,7 @@ const questionSchema = z.object({
   /** `--late` does not apply to a manual run. Leaders before 0.3 do not send this field. */
   isByHand: z.boolean().optional(),
 })
-export type RunQuestion = z.output<typeof questionSchema>
+export type HostRunRequest = z.output<typeof questionSchema>
 
 const runAnswerSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('unfinished') }),
@@ -38,7 +38,7 @@ const runAnswerSchema = z.discriminatedUnion('type', [
   /** The task ended for a reason specific to this machine, so another machine may finish the run. */
   z.object({ type: z.literal('given-up'), why: z.string().max(LIMITS.scheduleWhyCharsMax) }),
 ])
-export type RunAnswer = z.output<typeof runAnswerSchema>
+export type HostRunResponse = z.output<typeof runAnswerSchema>
 
 /** From the leader to the machine that hosts a run. The first request starts it. */
 export const HOST_RUN = peerRequest('schedules.run', {
@@ -62,7 +62,9 @@ export class RunHost {
     this.own = own
     this.context = context
     context.node.rpc.handle(HOST_RUN, (question) => this.answer(question))
-    context.node.rpc.handle(MISSING_SECRETS, ({ names }) => ({ names: missingHere(context, names) }))
+    context.node.rpc.handle(MISSING_SECRETS, ({ names }) => ({
+      names: listMissingLocalSecrets(context, names),
+    }))
     // An expulsion takes effect even without a leader.
     context.registry.onGone((gone) => this.cancelRunsOf((author) => gone.includes(author)))
   }
@@ -98,7 +100,7 @@ export class RunHost {
     )
   }
 
-  private async answer(question: RunQuestion): Promise<RunAnswer> {
+  private async answer(question: HostRunRequest): Promise<HostRunResponse> {
     const { name, cancels, dueUnixMs } = question
     const known = this.context.node.submitter.get(taskId(question.taskId))
     if (known === undefined && cancels) return { type: 'ended', result: { state: 'cancelled' } }
@@ -111,24 +113,27 @@ export class RunHost {
     if (cancels) submission.cancel()
     if (!submission.isEnded) return { type: 'unfinished' }
     await submission.ended
-    return answerOf(submission.task.record)
+    return buildHostRunResponse(submission.task.record)
   }
 
   /** @param isOwn whether this machine begins the run without a leader. @throws CodedError */
-  submit(question: Omit<RunQuestion, 'cancels'>, isOwn: boolean): Submission {
+  submit(question: Omit<HostRunRequest, 'cancels'>, isOwn: boolean): Submission {
     const { name, text, dueUnixMs, taskId: id, version = 1 } = question
     const { node, self, keys } = this.context
     const on = this.context.registry.nameOf(self)
     // Without the signature check, another admin could pass off its own command as authored by this machine.
-    if (!this.runsFor(text.author) || !isGenuine(keys, name, text))
+    if (!this.runsFor(text.author) || !hasValidScheduleSignature(keys, name, text))
       throw new CodedError('schedule.not_lent', { node: on })
-    const settings = settingsOf(text)
+    const settings = parseScheduleSettings(text)
     const due = new Date(dueUnixMs).toISOString().replace(/\.\d+/, '')
     // A pinned schedule needs no lease: no other machine gets one of its runs until this machine has reported its own runs.
     const mayBind = this.own().has(name) && settings.on !== undefined
     const atUnixMs = unixMs(dueUnixMs)
     const submission = node.submitter.submitWork({
-      work: workOf({ ...settings, env: { ...settings.env, POPULI_SCHEDULE: name, POPULI_DUE_TIME: due } }),
+      work: buildTaskWork({
+        ...settings,
+        env: { ...settings.env, POPULI_SCHEDULE: name, POPULI_DUE_TIME: due },
+      }),
       // The run must not queue here. It waits at the leader, which can place it on any machine.
       demand: { ...settings.demand, noWait: true },
       name,
@@ -144,7 +149,7 @@ export class RunHost {
         name,
         author: text.author,
         ...((isOwn || question.isByHand === false) && {
-          lastChanceUnixMs: unixMs(lastChanceOf(atUnixMs, settings)),
+          lastChanceUnixMs: unixMs(startDeadlineOf(atUnixMs, settings)),
         }),
         ...(isOfDueTime(question) && { due: { version, atUnixMs, isOwn } }),
       },
@@ -154,21 +159,21 @@ export class RunHost {
   }
 }
 
-const isOfDueTime = ({ name, dueUnixMs, taskId: id }: Omit<RunQuestion, 'cancels'>): boolean =>
+const isOfDueTime = ({ name, dueUnixMs, taskId: id }: Omit<HostRunRequest, 'cancels'>): boolean =>
   id === taskOfDueTime(name, dueUnixMs)
 
-export function answerOf({
+export function buildHostRunResponse({
   state,
   outcome,
   reason,
   error,
   runs,
   work,
-}: TaskRecord): Exclude<RunAnswer, { type: 'unfinished' }> {
+}: TaskRecord): Exclude<HostRunResponse, { type: 'unfinished' }> {
   // A missing secret fails the run. A run with secrets cannot move to another machine, so it would otherwise wait unnoticed.
   const lacksSecret = reason === 'cannot_start' && hasSecrets(work)
   if (outcome === undefined && state !== 'cancelled' && !lacksSecret)
-    return { type: 'given-up', why: shortWhy(error ?? state) }
+    return { type: 'given-up', why: truncateRunReason(error ?? state) }
   const { exitCode, signal, errorCode } = outcome ?? {}
   const start = runs.findLast((run) => run.state === 'start')
   const tookMs = start && Math.max(0, Math.round((runs.at(-1) ?? start).atUnixMs - start.atUnixMs))
@@ -178,7 +183,7 @@ export function answerOf({
     signal,
     errorCode,
     tookMs,
-    why: error && shortWhy(error),
+    why: error && truncateRunReason(error),
     reason: outcome?.cause === 'exited' && !outcome.outOfMemory ? undefined : reason,
   }
   const given = Object.entries(facts).filter(([, value]) => value !== undefined)

@@ -9,7 +9,7 @@ import {
   logEventSchema,
   logRequestSchema,
 } from '../../../node/control/index.ts'
-import { beginning, readOn, sleep } from '../../../node/index.ts'
+import { findTailOffset, readNextLogPart, sleep } from '../../../node/index.ts'
 import { peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import type { ScheduleLogRequest } from '../spec.ts'
@@ -117,7 +117,7 @@ export class RunOutput {
     if (submission?.task.record.schedule === undefined) throw new CodedError('task.unknown', { taskId: id })
     const log = await submission.output.open()
     const { end } = log
-    const from = await beginning(log, end, tail)
+    const from = await findTailOffset(log, end, tail)
     const events: LogEvent[] = []
     let next = from
     const collect = async (event: LogEvent): Promise<void> => {
@@ -125,7 +125,7 @@ export class RunOutput {
       events.push(event)
       next += event.type === 'output' ? event.chunk.length : event.bytes
     }
-    if (from < end) await readOn(log, from, end, collect)
+    if (from < end) await readNextLogPart(log, from, end, collect)
     return { events, next, end }
   }
 }

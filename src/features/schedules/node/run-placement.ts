@@ -2,21 +2,21 @@
 
 import type { RunPlace, Schedule, ScheduleVersion } from '../../../authority/index.ts'
 import { CodedError, isLimitBlocker, LIMITS, type PeerId, REASONS } from '../../../base/index.ts'
-import { placementTaskOf, workOf } from '../../../node/index.ts'
+import { buildTaskWork, placementTaskOf } from '../../../node/index.ts'
 import {
   type Candidate,
-  canPass,
   choose,
-  lacksOnlyFree,
+  findNearestBusyNode,
+  isTransientReason,
   machinesToWake,
   place,
 } from '../../../placement/index.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { readingOf, type Settings } from './schedule-text.ts'
+import { parseScheduleText, type ScheduleSettings } from './schedule-text.ts'
 
 interface Wish {
   readonly name: string
-  readonly settings: Settings
+  readonly settings: ScheduleSettings
   readonly author: PeerId
   readonly exclude?: readonly PeerId[]
 }
@@ -28,7 +28,7 @@ function questionOf(
   const { on, demand = {}, policy } = settings
   // The leader places a run again when its machine is lost.
   const fallback = on === undefined ? 'local' : 'none'
-  const about = { taskId: taskIds.newTaskId(), on, demand, fallback, work: workOf(settings) } as const
+  const about = { taskId: taskIds.newTaskId(), on, demand, fallback, work: buildTaskWork(settings) } as const
   const task = node.queue.applyFilters(placementTaskOf(node.queue.withGpuKind(about)))
   // Placement takes the author's point of view, from which this machine is remote like any other.
   const surface = config.provider === undefined ? 'lan' : 'cloud'
@@ -57,7 +57,7 @@ function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate)
  * Prefers machines that lend and do not have `--lending=last`. The leader comes last among them, because a run that is lost together with
  * the leader has to wait until its lease expires.
  */
-export function placeFor(context: ScheduleContext, wish: Wish): RunPlace | undefined {
+export function placeScheduleRun(context: ScheduleContext, wish: Wish): RunPlace | undefined {
   const [task, candidates, policy] = questionOf(context, wish)
   const reluctant = candidates.flatMap(({ peer, remoteExecute, lending }) =>
     remoteExecute && lending !== 'last' ? [] : [peer],
@@ -67,13 +67,13 @@ export function placeFor(context: ScheduleContext, wish: Wish): RunPlace | undef
     if (choice.surface !== 'none') return { peer: choice.peer, taskId: task.id }
   }
   // If a suitable machine is merely busy, the run queues on that machine.
-  const busy = lacksOnlyFree(choose(task, candidates, policy))
+  const busy = findNearestBusyNode(choose(task, candidates, policy))
   const peer = candidates.find(({ nodeId }) => nodeId === busy)?.peer
   return peer && { peer, taskId: task.id }
 }
 
 /** Wakes a sleeping machine that would take the run. */
-export function wakeFor(context: ScheduleContext, wish: Wish): void {
+export function wakeMachinesForRun(context: ScheduleContext, wish: Wish): void {
   const [task, candidates, policy] = questionOf(context, wish)
   for (const peer of machinesToWake([task], candidates, policy))
     context.node.hooks.one('sleepers')?.want(peer)
@@ -86,16 +86,16 @@ interface Prospects {
   readonly obstacle: string | undefined
 }
 
-export function prospectsOf(context: ScheduleContext, wish: Wish): Prospects {
+export function explainRunPlacement(context: ScheduleContext, wish: Wish): Prospects {
   const { verdicts, surface, reason } = place(...questionOf(context, wish))
-  const possible = verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(canPass))
+  const possible = verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(isTransientReason))
   const machines = possible.map(({ nodeId }) => nodeId)
   if (surface !== 'none') return { machines, obstacle: undefined }
   // Also explains machines skipped only for an unreliable clock, which would otherwise seem idle for no reason.
   const passedOver = verdicts.filter(({ reasons }) => reasons.join() === 'clock_unreliable')
   const clauses = (possible.length > 0 ? [...possible, ...passedOver] : verdicts).flatMap(
     ({ nodeId, reasons }) => {
-      const main = reasons.find((one) => !canPass(one)) ?? reasons[0] ?? reason
+      const main = reasons.find((one) => !isTransientReason(one)) ?? reasons[0] ?? reason
       const hasRemedy = isLimitBlocker(main) || main === 'path_missing' || main === 'clock_unreliable'
       const remedy = hasRemedy ? ` (${REASONS[main].hint})` : ''
       return main === 'not_requested_node' ? [] : [`${nodeId}: ${REASONS[main].sentence}${remedy}`]
@@ -106,7 +106,7 @@ export function prospectsOf(context: ScheduleContext, wish: Wish): Prospects {
 
 /** The machine that the current version names with `--on`. */
 export function namedMachineOf({ registry }: ScheduleContext, { versions }: Schedule): PeerId | undefined {
-  const reading = readingOf(versions[0].text)
+  const reading = parseScheduleText(versions[0].text)
   const on = reading instanceof CodedError ? undefined : reading.settings.on
   const peer = on === undefined ? undefined : registry.peerOf(on)
   return peer !== undefined && registry.isAdmitted(peer) ? peer : undefined
@@ -120,7 +120,7 @@ export function absentAnchorOf(context: ScheduleContext, { anchor }: Schedule): 
 }
 
 /** A version is valid only while its author belongs to the mesh, because an expelled machine may have been stolen. */
-export function authorGone(
+export function findAuthorGoneError(
   context: ScheduleContext,
   name: string,
   { number, text }: Pick<ScheduleVersion, 'number' | 'text'>,
@@ -143,7 +143,7 @@ export function hasWrongClock({ node }: ScheduleContext, peer: PeerId): boolean 
   return 2 * others.length > voters.length
 }
 
-export function wrongClockOfLeader(context: ScheduleContext): CodedError | undefined {
+export function findLeaderClockError(context: ScheduleContext): CodedError | undefined {
   const { leader } = context.node.authority
   if (leader === undefined || !hasWrongClock(context, leader)) return undefined
   return new CodedError('schedule.wrong_clock', { node: context.registry.nameOf(leader) })

@@ -5,7 +5,7 @@
 
 import {
   isInDoubt,
-  keyOfPlace,
+  leaseKeyOfRun,
   type OpenRun,
   type RunPlace,
   type RunResult,
@@ -13,11 +13,11 @@ import {
   type ScheduleStep,
 } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, type TaskId } from '../../../base/index.ts'
-import { lastChanceOf, shortWhy } from './due-times.ts'
-import { HOST_RUN, type RunAnswer, type RunQuestion } from './run-host.ts'
-import { authorGone, placeFor, prospectsOf } from './run-placement.ts'
+import { startDeadlineOf, truncateRunReason } from './due-times.ts'
+import { HOST_RUN, type HostRunRequest, type HostRunResponse } from './run-host.ts'
+import { explainRunPlacement, findAuthorGoneError, placeScheduleRun } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { readingOf } from './schedule-text.ts'
+import { parseScheduleText } from './schedule-text.ts'
 
 const REQUEST_TIMEOUT_MS = 2000
 /** A machine that had a lease may have the result. It gets this long to connect, so that the run is not repeated needlessly. */
@@ -26,7 +26,7 @@ const RESULT_TIMEOUT_MS = 5000
 const BACKOFF_MS_MIN = 1000
 const BACKOFF_MS_MAX = 300_000
 
-type Heard = RunAnswer | { readonly type: 'silent'; readonly why: string }
+type Heard = HostRunResponse | { readonly type: 'silent'; readonly why: string }
 
 export class RunWatch {
   readonly number: number
@@ -43,9 +43,9 @@ export class RunWatch {
     const { name } = row
     const { place, text } = run
     const { machine } = this.context.node.authority
-    const gone = authorGone(this.context, name, { number: run.version, text })
+    const gone = findAuthorGoneError(this.context, name, { number: run.version, text })
     const cancels = run.isCancelled || gone !== undefined
-    if (place !== undefined && machine.leaseOf(keyOfPlace(place)) !== undefined) {
+    if (place !== undefined && machine.leaseOf(leaseKeyOfRun(place)) !== undefined) {
       this.silentSince = undefined
       if (cancels) await this.ask(name, run, place, true)
       return undefined
@@ -63,9 +63,9 @@ export class RunWatch {
   }
 
   private isPastLate({ dueUnixMs, text }: OpenRun): boolean {
-    const reading = readingOf(text)
+    const reading = parseScheduleText(text)
     if (dueUnixMs === undefined || reading instanceof CodedError) return false
-    return this.context.clock.wall() > lastChanceOf(dueUnixMs, reading.settings)
+    return this.context.clock.wall() > startDeadlineOf(dueUnixMs, reading.settings)
   }
 
   private mayHaveResult({ leases }: OpenRun): boolean {
@@ -74,17 +74,17 @@ export class RunWatch {
   }
 
   private move(name: string, run: OpenRun): ScheduleStep | undefined {
-    const reading = readingOf(run.text)
+    const reading = parseScheduleText(run.text)
     if (reading instanceof CodedError) return failed(name, run, reading.message)
     const wish = { name, settings: reading.settings, author: run.text.author }
-    const place = placeFor(this.context, { ...wish, exclude: this.avoided(run.place) })
+    const place = placeScheduleRun(this.context, { ...wish, exclude: this.avoided(run.place) })
     if (place !== undefined && run.leases > 0 && this.isPastLate(run))
       return failed(name, run, 'it was interrupted, and --late does not let it begin again')
     if (place !== undefined) {
       this.silentSince = undefined
       return { type: 'schedule.move', name, run: run.number, leases: run.leases, place }
     }
-    const { machines, obstacle: blocker } = prospectsOf(this.context, wish)
+    const { machines, obstacle: blocker } = explainRunPlacement(this.context, wish)
     return machines.length > 0 ? undefined : failed(name, run, `no machine can finish it (${blocker})`)
   }
 
@@ -111,7 +111,7 @@ export class RunWatch {
     const { node, scheduler } = this.context
     const { text, version, dueUnixMs = run.beganUnixMs } = run
     const isByHand = run.dueUnixMs === undefined
-    const question: RunQuestion = { name, taskId, dueUnixMs, text, cancels, version, isByHand }
+    const question: HostRunRequest = { name, taskId, dueUnixMs, text, cancels, version, isByHand }
     try {
       const answer = await node.rpc.request(peer, HOST_RUN, question, REQUEST_TIMEOUT_MS)
       this.silentSince = undefined
@@ -133,4 +133,4 @@ const ended = (name: string, { number, leases }: OpenRun, result: RunResult): Sc
 })
 
 const failed = (name: string, run: OpenRun, why: string): ScheduleStep =>
-  ended(name, run, { state: 'failed', why: shortWhy(why) })
+  ended(name, run, { state: 'failed', why: truncateRunReason(why) })

@@ -5,7 +5,7 @@
 
 import {
   type AuthorityEvent,
-  keyOfPlace,
+  leaseKeyOfRun,
   type RunPlace,
   type Schedule,
   type ScheduleStep,
@@ -13,11 +13,17 @@ import {
 import { CodedError, type PeerId, toCodedError, type UnixMs } from '../../../base/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
 import { Anchors } from './anchors.ts'
-import { holdsOthersUp, stepWhenDue } from './due-times.ts'
-import { authorGone, hasWrongClock, placeFor, prospectsOf, wakeFor } from './run-placement.ts'
+import { decideDueStep, delaysCatchUpRuns } from './due-times.ts'
+import {
+  explainRunPlacement,
+  findAuthorGoneError,
+  hasWrongClock,
+  placeScheduleRun,
+  wakeMachinesForRun,
+} from './run-placement.ts'
 import { RunWatch } from './run-watch.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { type Reading, readingOf } from './schedule-text.ts'
+import { type ParsedSchedule, parseScheduleText } from './schedule-text.ts'
 
 /** Longer than the time between two ticks. */
 const TIMER_AHEAD_MS = 1000
@@ -31,7 +37,7 @@ interface Tracked {
   blocker?: string | undefined
   watch?: RunWatch | undefined
   /** The run that is open or was just proposed. */
-  run?: Parameters<typeof holdsOthersUp>[0] | undefined
+  run?: Parameters<typeof delaysCatchUpRuns>[0] | undefined
 }
 
 export class ScheduleLeader {
@@ -66,7 +72,7 @@ export class ScheduleLeader {
     if (event.type !== 'lease-ended' || this.byName.size === 0) return
     const { holder, scopeKey } = event.lease
     for (const { name, open } of this.context.node.authority.machine.schedules())
-      if (open?.place?.peer === holder && keyOfPlace(open.place) === scopeKey) this.check(name)
+      if (open?.place?.peer === holder && leaseKeyOfRun(open.place) === scopeKey) this.check(name)
   }
 
   /** Whether `peer` should not lead, because it would begin runs at wrong times. */
@@ -126,14 +132,14 @@ export class ScheduleLeader {
   private stepWhileIdle(row: Schedule, tracked: Tracked): ScheduleStep | undefined {
     const { clock, self } = this.context
     tracked.watch = undefined
-    const reading = readingOf(row.versions[0].text)
+    const reading = parseScheduleText(row.versions[0].text)
     const now = clock.wall()
     if (row.isPaused || reading instanceof CodedError) return undefined
     if (!this.isDue(row, reading, tracked, now) || this.isUnfit(self)) return undefined
-    const step = stepWhenDue(row, reading, {
+    const step = decideDueStep(row, reading, {
       now,
       blocker: tracked.blocker,
-      isHeldUp: () => [...this.byName.values()].some(({ run }) => run && holdsOthersUp(run, now)),
+      isHeldUp: () => [...this.byName.values()].some(({ run }) => run && delaysCatchUpRuns(run, now)),
       findPlace: () => this.findPlace(row, reading, tracked),
     })
     if (step?.type === 'schedule.begin') tracked.run = { dueUnixMs: step.dueUnixMs, beganUnixMs: now }
@@ -143,12 +149,12 @@ export class ScheduleLeader {
   /** Whether an anchored schedule is due and has no open run. */
   private isWaiting(row: Schedule, tracked: Tracked): boolean {
     if (row.anchor === undefined || row.isPaused || row.open !== undefined) return false
-    const reading = readingOf(row.versions[0].text)
+    const reading = parseScheduleText(row.versions[0].text)
     return !(reading instanceof CodedError) && this.isDue(row, reading, tracked, this.context.clock.wall())
   }
 
   /** Also sets a timer if the schedule is due soon. */
-  private isDue(row: Schedule, { timetable }: Reading, tracked: Tracked, now: UnixMs): boolean {
+  private isDue(row: Schedule, { timetable }: ParsedSchedule, tracked: Tracked, now: UnixMs): boolean {
     if (tracked.next?.of !== row) tracked.next = { of: row, dueUnixMs: timetable.next(row.doneUntilUnixMs) }
     const leftMs = tracked.next.dueUnixMs - now
     tracked.stopTimer?.()
@@ -161,14 +167,15 @@ export class ScheduleLeader {
 
   private findPlace(
     { name, versions: [version] }: Schedule,
-    { settings }: Reading,
+    { settings }: ParsedSchedule,
     tracked: Tracked,
   ): RunPlace | undefined {
     const wish = { name, settings, author: version.text.author }
-    const gone = authorGone(this.context, name, version)
-    const place = gone === undefined ? placeFor(this.context, wish) : undefined
-    if (place === undefined && gone === undefined) wakeFor(this.context, wish)
-    if (place === undefined) tracked.blocker = gone?.message ?? prospectsOf(this.context, wish).obstacle
+    const gone = findAuthorGoneError(this.context, name, version)
+    const place = gone === undefined ? placeScheduleRun(this.context, wish) : undefined
+    if (place === undefined && gone === undefined) wakeMachinesForRun(this.context, wish)
+    if (place === undefined)
+      tracked.blocker = gone?.message ?? explainRunPlacement(this.context, wish).obstacle
     return place
   }
 

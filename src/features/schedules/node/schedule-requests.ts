@@ -2,7 +2,7 @@
 
 import type { ClientCommand, Schedule, ScheduleText, ScheduleVersion } from '../../../authority/index.ts'
 import { CodedError, type UnixMs } from '../../../base/index.ts'
-import { nameAmong, nearest, valueFrom } from '../../../base/values/index.ts'
+import { findClosestWord, findMatchingName, parseValueOrThrow } from '../../../base/values/index.ts'
 import { policyOf } from '../../../node/index.ts'
 import {
   allTaskOptions,
@@ -10,15 +10,25 @@ import {
   optionName,
   requiredFeature,
 } from '../../../node/task-options/index.ts'
-import { type GivenSchedule, SCHEDULE_NAME, type ScheduleRequest, type SchedulesView } from '../spec.ts'
-import { CRON, NEW_CRON, NEW_ZONE, ZONE } from '../timetable.ts'
-import { dueAcrossVersions } from './due-times.ts'
+import { SCHEDULE_NAME, type ScheduleInput, type ScheduleRequest, type SchedulesView } from '../spec.ts'
+import { CRON, STRICT_CRON, STRICT_ZONE, ZONE } from '../timetable.ts'
+import { carryOverDueTimes } from './due-times.ts'
 import type { OwnSchedules } from './own-schedules.ts'
-import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './run-placement.ts'
+import {
+  absentAnchorOf,
+  explainRunPlacement,
+  findAuthorGoneError,
+  findLeaderClockError,
+} from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { checkSecrets } from './schedule-secrets.ts'
-import { readingOf, type Settings, settingsOf, signSettings } from './schedule-text.ts'
-import { planOf, scheduleView, withComingTimes } from './schedule-views.ts'
+import {
+  parseScheduleSettings,
+  parseScheduleText,
+  type ScheduleSettings,
+  signSettings,
+} from './schedule-text.ts'
+import { planScheduleChange, scheduleView, withComingTimes } from './schedule-views.ts'
 
 /** The timeouts are longer than an election, and short enough for an interactive command. */
 const READ_TIMEOUT_MS = 2000
@@ -60,7 +70,7 @@ export class ScheduleRequests {
     const command = this.commandOf(request)
     if (command === undefined) return this.viewAfter(request, isCurrent)
     // Due times are counted from the leader's clock, so a clock that is ahead would suppress the schedule's runs.
-    const wrong = wrongClockOfLeader(this.context)
+    const wrong = findLeaderClockError(this.context)
     if (wrong !== undefined && (command.type === 'schedule.put' || command.type === 'schedule.pause'))
       throw wrong
     const before = this.named(request.name)
@@ -91,7 +101,15 @@ export class ScheduleRequests {
     const { node } = this.context
     if (row === undefined || !node.features.isKnownToAll('own_schedules')) return put
     const now = node.wallClocks.nowAt(node.authority.leader)
-    return { ...put, ...dueAcrossVersions(row, readingOf(row.versions[0].text), settingsOf(put.signed), now) }
+    return {
+      ...put,
+      ...carryOverDueTimes(
+        row,
+        parseScheduleText(row.versions[0].text),
+        parseScheduleSettings(put.signed),
+        now,
+      ),
+    }
   }
 
   private async silentAnchorOf(row: Schedule): Promise<string | undefined> {
@@ -128,7 +146,7 @@ export class ScheduleRequests {
   find(name: string): Schedule {
     const row = this.named(name)
     if (row !== undefined) return this.newest(row)
-    const meant = nearest(name, this.names())
+    const meant = findClosestWord(name, this.names())
     throw new CodedError('schedule.unknown', { name, ...(meant === undefined ? {} : { meant }) })
   }
 
@@ -138,7 +156,7 @@ export class ScheduleRequests {
   }
 
   private named(typed: string): Schedule | undefined {
-    return this.context.node.authority.machine.schedule(nameAmong(typed, this.names()) ?? typed)
+    return this.context.node.authority.machine.schedule(findMatchingName(typed, this.names()) ?? typed)
   }
 
   private names(): readonly string[] {
@@ -198,18 +216,21 @@ export class ScheduleRequests {
     }
   }
 
-  private checked(request: Draft): { row: Schedule | undefined; name: string; settings: GivenSchedule } {
+  private checked(request: Draft): { row: Schedule | undefined; name: string; settings: ScheduleInput } {
     const { settings } = request
     const row = this.named(request.name)
-    const name = row?.name ?? valueFrom(SCHEDULE_NAME, 'name of a schedule', request.name)
-    const before = row && readingOf(row.versions[0].text)
+    const name = row?.name ?? parseValueOrThrow(SCHEDULE_NAME, 'name of a schedule', request.name)
+    const before = row && parseScheduleText(row.versions[0].text)
     const stored = before instanceof CodedError ? undefined : before?.settings
-    const [cron, zone] = [valueFrom(CRON, '--cron', settings.cron), valueFrom(ZONE, '--zone', settings.zone)]
+    const [cron, zone] = [
+      parseValueOrThrow(CRON, '--cron', settings.cron),
+      parseValueOrThrow(ZONE, '--zone', settings.zone),
+    ]
     // An unchanged pattern or zone skips the stricter parsing, so that reapplying a script or mesh.toml keeps the schedule's times.
     const read = {
       ...settings,
-      cron: cron === stored?.cron ? cron : valueFrom(NEW_CRON, '--cron', cron),
-      zone: zone === stored?.zone ? zone : valueFrom(NEW_ZONE, '--zone', zone),
+      cron: cron === stored?.cron ? cron : parseValueOrThrow(STRICT_CRON, '--cron', cron),
+      zone: zone === stored?.zone ? zone : parseValueOrThrow(STRICT_ZONE, '--zone', zone),
       on: settings.on === undefined ? undefined : this.context.registry.find(settings.on).nodeId,
     }
     return { row, name, settings: read }
@@ -217,7 +238,7 @@ export class ScheduleRequests {
 
   private plan(request: Draft): SchedulesView {
     const { row, name, settings } = this.checked(request)
-    const plan = planOf(this.context, name, settings)
+    const plan = planScheduleChange(this.context, name, settings)
     // An unchanged schedule is not validated, because it may run on a machine that would refuse this machine as author.
     if (plan.effect !== 'none') this.sign(name, settings)
     return { ...this.view(row === undefined ? [] : [row], true), plan }
@@ -253,17 +274,17 @@ export class ScheduleRequests {
   private adopt(
     name: string,
     version: ScheduleVersion,
-    env: Settings['env'],
+    env: ScheduleSettings['env'],
     isSeen = false,
   ): Omit<ScheduleText, 'author'> {
-    const gone = isSeen ? undefined : authorGone(this.context, name, version)
+    const gone = isSeen ? undefined : findAuthorGoneError(this.context, name, version)
     if (gone !== undefined) throw gone
-    const settings = settingsOf(version.text)
+    const settings = parseScheduleSettings(version.text)
     return this.sign(name, { ...settings, env: { ...settings.env, ...env } })
   }
 
   /** Any admin node can become the leader, and one on an older version would run the schedule without these options. */
-  private refuseUnknownOptions(given: GivenSchedule): void {
+  private refuseUnknownOptions(given: ScheduleInput): void {
     const { node, registry, taskOptions = allTaskOptions([]) } = this.context
     const admins = node.membership
       .members()
@@ -275,13 +296,17 @@ export class ScheduleRequests {
   }
 
   /** Refuses a schedule that no machine can ever run, so that the error shows immediately and not as a missed run. */
-  private sign(name: string, given: Omit<Settings, 'policy'>): Omit<ScheduleText, 'author'> {
+  private sign(name: string, given: Omit<ScheduleSettings, 'policy'>): Omit<ScheduleText, 'author'> {
     const { config, self, keys } = this.context
     if (config.witness) throw new CodedError('node.witness')
     const settings = { ...given, policy: policyOf(config) }
     this.refuseUnknownOptions(given)
     const signed = signSettings(keys, name, settings)
-    const { machines, obstacle: why = '' } = prospectsOf(this.context, { name, settings, author: self })
+    const { machines, obstacle: why = '' } = explainRunPlacement(this.context, {
+      name,
+      settings,
+      author: self,
+    })
     if (machines.length > 0) return signed
     const { on } = settings
     if (on !== undefined && !this.context.node.queue.members().some(({ nodeId }) => nodeId === on))

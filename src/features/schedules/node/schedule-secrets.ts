@@ -6,7 +6,7 @@ import { secretName } from '../../../node/control/index.ts'
 import { NO_SECRETS } from '../../../node/index.ts'
 import { peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import type { GivenSchedule } from '../spec.ts'
+import type { ScheduleInput } from '../spec.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 
 const TIMEOUT_MS = 2000
@@ -20,7 +20,7 @@ export const MISSING_SECRETS = peerRequest('schedules.secrets', {
   output: namesSchema,
 })
 
-export function missingHere({ node }: ScheduleContext, names: readonly string[]): string[] {
+export function listMissingLocalSecrets({ node }: ScheduleContext, names: readonly string[]): string[] {
   const store = node.hooks.one('secrets') ?? NO_SECRETS
   return names.filter((name) => !store.has(name))
 }
@@ -31,7 +31,7 @@ export function missingHere({ node }: ScheduleContext, names: readonly string[])
  */
 export async function checkSecrets(
   context: ScheduleContext,
-  { secrets = {}, on }: GivenSchedule,
+  { secrets = {}, on }: ScheduleInput,
 ): Promise<void> {
   const { registry, node, self, logger } = context
   const names = Object.keys(secrets)
@@ -44,7 +44,7 @@ export async function checkSecrets(
   }
   const missing =
     peer === self
-      ? missingHere(context, names)
+      ? listMissingLocalSecrets(context, names)
       : (await node.rpc.request(peer, MISSING_SECRETS, { names }, TIMEOUT_MS).catch(unanswered)).names
   const name = names.find((one) => missing.includes(one))
   if (name !== undefined) throw new CodedError('secret.unknown', { name, node: nodeId })

@@ -4,10 +4,10 @@ import { z } from 'zod'
 import type { ScheduleText } from '../../../authority/index.ts'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { fromJson, type OrderKeys, toJson } from '../../../node/index.ts'
-import { givenScheduleSchema } from '../spec.ts'
+import { scheduleInputSchema } from '../spec.ts'
 import { Timetable } from '../timetable.ts'
 
-const settingsSchema = givenScheduleSchema.extend({
+const settingsSchema = scheduleInputSchema.extend({
   /** The author's switches, so that placement does not depend on which node is the leader. */
   policy: z.object({
     remoteExecuteEnabled: z.boolean(),
@@ -16,7 +16,7 @@ const settingsSchema = givenScheduleSchema.extend({
     isScored: z.boolean(),
   }),
 })
-export type Settings = z.output<typeof settingsSchema>
+export type ScheduleSettings = z.output<typeof settingsSchema>
 
 const statementOf = (name: string, json: string): Uint8Array => new TextEncoder().encode(`${name}\n${json}`)
 
@@ -24,7 +24,7 @@ const statementOf = (name: string, json: string): Uint8Array => new TextEncoder(
 export function signSettings(
   keys: OrderKeys,
   name: string,
-  settings: Settings,
+  settings: ScheduleSettings,
 ): Omit<ScheduleText, 'author'> {
   const json = toJson(settings)
   const [got, max] = [Buffer.byteLength(json), LIMITS.scheduleBytesMax]
@@ -33,34 +33,34 @@ export function signSettings(
   throw new CodedError('limit.exceeded', { what, got: `${got} bytes`, max: `${max} bytes` })
 }
 
-export const isGenuine = (
+export const hasValidScheduleSignature = (
   keys: OrderKeys,
   name: string,
   { author, json, signature }: ScheduleText,
 ): boolean => keys.verify(author, statementOf(name, json), signature)
 
 /** @throws CodedError `wire.malformed` */
-export const settingsOf = ({ json }: Pick<ScheduleText, 'json'>): Settings =>
+export const parseScheduleSettings = ({ json }: Pick<ScheduleText, 'json'>): ScheduleSettings =>
   fromJson(settingsSchema, json, 'schedule')
 
-export interface Reading {
-  readonly settings: Settings
+export interface ParsedSchedule {
+  readonly settings: ScheduleSettings
   readonly timetable: Timetable
 }
 
 /** Cache of parsed schedules. A text is immutable, and the leader reads it twice a second. */
-const readings = new WeakMap<ScheduleText, Reading | CodedError>()
+const readings = new WeakMap<ScheduleText, ParsedSchedule | CodedError>()
 
 /** The result is an error when, for example, the time zone is newer than this machine's table of zones. */
-export function readingOf(text: ScheduleText): Reading | CodedError {
+export function parseScheduleText(text: ScheduleText): ParsedSchedule | CodedError {
   const reading = readings.get(text) ?? read(text)
   readings.set(text, reading)
   return reading
 }
 
-function read(text: ScheduleText): Reading | CodedError {
+function read(text: ScheduleText): ParsedSchedule | CodedError {
   try {
-    const settings = settingsOf(text)
+    const settings = parseScheduleSettings(text)
     return { settings, timetable: new Timetable(settings.cron, settings.zone) }
   } catch (thrown) {
     if (thrown instanceof CodedError) return thrown

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import {
   type EndedRun,
   isAtAnchor,
-  keyOfPlace,
+  leaseKeyOfRun,
   type OpenRun,
   type Schedule,
   type ScheduleVersion,
@@ -13,22 +13,27 @@ import { CodedError, type UnixMs, unixMs } from '../../../base/index.ts'
 import { Refused } from '../../../base/values/index.ts'
 import { policyOf, toJson } from '../../../node/index.ts'
 import type {
-  GivenSchedule,
+  ScheduleInput,
   SchedulePlanView,
   ScheduleRunView,
   ScheduleVersionView,
   ScheduleView,
 } from '../spec.ts'
-import { asInCrontab, cronWarning, NEW_ZONE } from '../timetable.ts'
+import { applyCrontabDayRule, cronWarning, STRICT_ZONE } from '../timetable.ts'
 import {
   absentAnchorOf,
-  authorGone,
+  explainRunPlacement,
+  findAuthorGoneError,
+  findLeaderClockError,
   namedMachineOf,
-  prospectsOf,
-  wrongClockOfLeader,
 } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { type Reading, readingOf, type Settings, settingsOf } from './schedule-text.ts'
+import {
+  type ParsedSchedule,
+  parseScheduleSettings,
+  parseScheduleText,
+  type ScheduleSettings,
+} from './schedule-text.ts'
 
 export const runsOf = ({ open, ended }: Schedule): readonly (OpenRun | EndedRun)[] =>
   open === undefined ? ended : [open, ...ended]
@@ -40,8 +45,8 @@ export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleV
     ...versionView(context, version),
     paused: row.isPaused,
     ...(row.anchor && row.anchor === namedMachineOf(context, row) && { runsWithoutLeader: true }),
-    ...(authorGone(context, row.name, version) && { isOrphaned: true }),
-    ...warningOf(readingOf(version.text)),
+    ...(findAuthorGoneError(context, row.name, version) && { isOrphaned: true }),
+    ...warningOf(parseScheduleText(version.text)),
     ...outlookOf(context, row),
     runs: runsOf(row).map((run) => runView(context, run, runsAtAnchor(context, row))),
     olderVersions: older.map((one) => versionView(context, one)),
@@ -52,7 +57,7 @@ const COMING_TIMES = 5
 
 /** Adds the next few due times, which reveal pattern mistakes that a single time would hide. */
 export function withComingTimes(view: ScheduleView, { versions }: Schedule): ScheduleView {
-  const reading = readingOf(versions[0].text)
+  const reading = parseScheduleText(versions[0].text)
   if (reading instanceof CodedError) return view
   const comingUnixMs: UnixMs[] = []
   for (
@@ -64,17 +69,17 @@ export function withComingTimes(view: ScheduleView, { versions }: Schedule): Sch
   return { ...view, comingUnixMs }
 }
 
-function warningOf(reading: Reading | CodedError): Pick<ScheduleView, 'warning'> {
+function warningOf(reading: ParsedSchedule | CodedError): Pick<ScheduleView, 'warning'> {
   if (reading instanceof CodedError) return {}
   const { cron, zone } = reading.settings
-  const both = asInCrontab(cron)
+  const both = applyCrontabDayRule(cron)
   if (both !== cron)
     return {
       warning: `'${cron}' is due when the day or the weekday fits, but a crontab needs both; for that, write '${both}'`,
     }
   const warning = cronWarning(cron)
   if (warning !== undefined) return { warning }
-  if (!(NEW_ZONE.read(zone) instanceof Refused)) return {}
+  if (!(STRICT_ZONE.read(zone) instanceof Refused)) return {}
   const { timeZone } = new Intl.DateTimeFormat('en', { timeZone: zone }).resolvedOptions()
   return { warning: `the zone ${zone} is read as ${timeZone}; write the name of the zone that you mean` }
 }
@@ -84,11 +89,11 @@ type Outlook = Pick<ScheduleView, 'nextUnixMs' | 'dueSinceUnixMs' | 'machines' |
 function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
   const [version] = row.versions
   const never = { nextUnixMs: undefined, dueSinceUnixMs: undefined }
-  const reading = authorGone(context, row.name, version) ?? readingOf(version.text)
+  const reading = findAuthorGoneError(context, row.name, version) ?? parseScheduleText(version.text)
   if (reading instanceof CodedError)
     return { ...never, machines: [], obstacle: `${reading.message}; ${reading.hint}` }
   const { settings, timetable } = reading
-  const { machines, obstacle: blocker } = prospectsOf(context, {
+  const { machines, obstacle: blocker } = explainRunPlacement(context, {
     name: row.name,
     settings,
     author: version.text.author,
@@ -119,7 +124,7 @@ function formerMachine(context: ScheduleContext, row: Schedule): string | undefi
 function blockerAtLeader(context: ScheduleContext): string | undefined {
   const { machine } = context.node.authority
   if (machine.takeoverWait !== undefined) return 'the leader waits for the leases from before its takeover'
-  const wrong = wrongClockOfLeader(context)
+  const wrong = findLeaderClockError(context)
   return wrong && `${wrong.message}; ${wrong.hint}`
 }
 
@@ -128,17 +133,17 @@ function versionView(
   { number, atUnixMs, text }: ScheduleVersion,
 ): ScheduleVersionView {
   const about = { version: number, author: context.registry.nameOf(text.author), atUnixMs }
-  const reading = readingOf(text)
+  const reading = parseScheduleText(text)
   return { ...about, settings: reading instanceof CodedError ? undefined : settingsView(reading.settings) }
 }
 
-function settingsView(settings: Settings): NonNullable<ScheduleView['settings']> {
+function settingsView(settings: ScheduleSettings): NonNullable<ScheduleView['settings']> {
   const { env, secrets, policy: _policy, demand = {}, ...shown } = settings
   return { ...shown, demand, variables: Object.keys(env), ...(secrets && { secrets: Object.keys(secrets) }) }
 }
 
 const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>
-  place !== undefined && node.authority.machine.leaseOf(keyOfPlace(place)) !== undefined
+  place !== undefined && node.authority.machine.leaseOf(leaseKeyOfRun(place)) !== undefined
 
 /** The run does not count as running if an admin order has ended the command and bars the anchor from restarting it. */
 function runsAtAnchor({ node }: ScheduleContext, row: Schedule): boolean {
@@ -174,14 +179,18 @@ function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boo
  * Compares the desired settings with the stored ones. This happens on the node, which never reveals the values of variables. The author
  * and its switches are ignored, so that applying the same file from another machine changes nothing.
  */
-export function planOf(context: ScheduleContext, name: string, given: GivenSchedule): SchedulePlanView {
+export function planScheduleChange(
+  context: ScheduleContext,
+  name: string,
+  given: ScheduleInput,
+): SchedulePlanView {
   const row = context.node.authority.machine.schedule(name)
   // The desired settings go through the same parser as the stored ones, so that both get the same defaults.
-  const settings = settingsOf({ json: toJson({ ...given, policy: policyOf(context.config) }) })
-  const { machines } = prospectsOf(context, { name, settings, author: context.self })
+  const settings = parseScheduleSettings({ json: toJson({ ...given, policy: policyOf(context.config) }) })
+  const { machines } = explainRunPlacement(context, { name, settings, author: context.self })
   const wanted = { settings: settingsView(settings), machines, changedVariables: [] }
   if (row === undefined) return { ...wanted, effect: 'adds' }
-  const reading = readingOf(row.versions[0].text)
+  const reading = parseScheduleText(row.versions[0].text)
   if (reading instanceof CodedError) return { ...wanted, effect: 'changes' }
   const { env, policy } = reading.settings
   if (isDeepStrictEqual(reading.settings, { ...settings, policy }))

@@ -3,22 +3,22 @@ import { CodedError, LIMITS } from '../../../base/index.ts'
 import {
   addCommand,
   addParentCommand,
-  askUnseen,
   type Cli,
-  refuseOlderNode,
-  type Values,
+  type CompletionSource,
+  checkNodeSupportsOptions,
+  promptWithoutEcho,
 } from '../../../cli/index.ts'
 import { ago, renderTable } from '../../../cli/render/index.ts'
 import { parseSecretName } from '../../../node/task-options/index.ts'
 import { SECRET_CALLS, type StoredSecretView } from '../spec.ts'
 
-const storedNames: Values = async (clientOf) =>
+const storedNames: CompletionSource = async (clientOf) =>
   (await clientOf(SECRET_CALLS).secrets()).map(({ name }) => name)
 
 export function addSecret(cli: Cli, program: Command): void {
   const group = addParentCommand(program, 'secret', 'tasks', 'keep tokens on this machine for `--secret`')
   const client = async () => {
-    await refuseOlderNode(cli, { '`populi secret`': true }, '0.3')
+    await checkNodeSupportsOptions(cli, { '`populi secret`': true }, '0.3')
     return cli.clientOf(SECRET_CALLS)
   }
   addCommand(cli, group, 'set', {
@@ -75,9 +75,9 @@ async function readValue(cli: Cli, name: string): Promise<string> {
   const max = LIMITS.secretsBytesMax
   const tooLong = (): CodedError => refusal(`is longer than ${max} bytes`)
   const value = cli.io.isStdinTerminal
-    ? await askUnseen(cli, [`Value of ${name}: `], max, tooLong, () => refusal('has several lines')).then(
-        ([typed = '']) => typed.trim(),
-      )
+    ? await promptWithoutEcho(cli, [`Value of ${name}: `], max, tooLong, () =>
+        refusal('has several lines'),
+      ).then(([typed = '']) => typed.trim())
     : await piped(cli, max, tooLong)
   if (value === '') throw refusal('is empty')
   return value

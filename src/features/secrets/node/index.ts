@@ -1,10 +1,10 @@
 import { join } from 'node:path'
-import type { Host, Parts } from '../../../node/index.ts'
+import type { FeatureParts, Host } from '../../../node/index.ts'
 import type { SECRET_CALLS } from '../spec.ts'
 import { SealedFiles } from './sealed-files.ts'
 import { Vault } from './vault.ts'
 
-export async function create(host: Host): Promise<Parts<typeof SECRET_CALLS>> {
+export async function create(host: Host): Promise<FeatureParts<typeof SECRET_CALLS>> {
   const { dataDir, identity, clock, node, hooks } = host
   const files = new SealedFiles(join(dataDir, 'secrets'), identity.key.exportSeed())
   const vault = new Vault({

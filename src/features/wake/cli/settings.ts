@@ -1,9 +1,9 @@
 /** `populi wakeable` and `populi sleep-when-idle`, which set how this machine wakes and sleeps. */
 
 import type { Command } from 'commander'
-import { durationText, switchKind, valueFrom } from '../../../base/values/index.ts'
+import { formatDuration, parseValueOrThrow, switchKind } from '../../../base/values/index.ts'
 import { addCommand, type Cli, EXIT_FAILED } from '../../../cli/index.ts'
-import { listed, printable } from '../../../cli/render/index.ts'
+import { joinWithAnd, printable } from '../../../cli/render/index.ts'
 import { refuseOnMacos } from '../../../os/index.ts'
 import { idleKind, WAKE_CALLS, WAKE_SETTINGS, type WakeChange, type WakeSettingsView } from '../spec.ts'
 
@@ -16,7 +16,7 @@ export function addWakeable(cli: Cli, program: Command): void {
     description: `Without on or off, the command shows the setting. Off is the default. With on, the other machines learn the hardware address of this one, and wake it for work that needs it. ${KEPT}`,
     examples: ['populi wakeable on', 'populi wakeable'],
     run: (_, [word]) =>
-      change(cli, word === undefined ? {} : { wakeable: valueFrom(switchKind, 'argument', word) }),
+      change(cli, word === undefined ? {} : { wakeable: parseValueOrThrow(switchKind, 'argument', word) }),
   }).argument('[on|off]', 'whether the mesh may wake this machine')
 }
 
@@ -28,7 +28,7 @@ export function addSleepWhenIdle(cli: Cli, program: Command): void {
     examples: ['populi sleep-when-idle 20min', 'populi sleep-when-idle off'],
     run: (_, [word]) => {
       if (word === undefined) return change(cli, {})
-      const sleepWhenIdleMs = valueFrom(idleKind, 'duration', word)
+      const sleepWhenIdleMs = parseValueOrThrow(idleKind, 'duration', word)
       if (sleepWhenIdleMs > 0) refuseOnMacos('sleep-when-idle')
       return change(cli, { sleepWhenIdleMs, ...(sleepWhenIdleMs > 0 && { wakeable: true }) })
     },
@@ -58,7 +58,7 @@ async function warnVoter(cli: Cli): Promise<void> {
 function textOf({ wakeable, sleepWhenIdleMs, cards }: WakeSettingsView): string {
   if (!wakeable)
     return 'The mesh does not wake or suspend this machine. To change this, use `populi wakeable on`.\n'
-  const through = listed(cards.map(({ name, mac, cidr }) => `${name} (${mac}, ${cidr})`))
+  const through = joinWithAnd(cards.map(({ name, mac, cidr }) => `${name} (${mac}, ${cidr})`))
   const waking =
     cards.length === 0
       ? 'The mesh may wake this machine, but it has no network card with an IPv4 address for that.'
@@ -66,6 +66,6 @@ function textOf({ wakeable, sleepWhenIdleMs, cards }: WakeSettingsView): string 
   const sleeping =
     sleepWhenIdleMs === 0
       ? 'It then stays awake. To change this, use `populi sleep-when-idle 20min`.'
-      : `It then suspends again when nothing has run and nobody was logged in for ${durationText(sleepWhenIdleMs)}.`
+      : `It then suspends again when nothing has run and nobody was logged in for ${formatDuration(sleepWhenIdleMs)}.`
   return `${waking}\n${sleeping}\n`
 }

@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { LIMITS } from '../../../base/index.ts'
-import { durationText } from '../../../base/values/index.ts'
+import { formatDuration } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
-import { listed } from '../../../cli/render/index.ts'
+import { joinWithAnd } from '../../../cli/render/index.ts'
 import { WAKE_CALLS, type WakeNotice } from '../spec.ts'
 
-const WAIT = durationText(LIMITS.wakeWaitMsMax)
+const WAIT = formatDuration(LIMITS.wakeWaitMsMax)
 
 export function addWake(cli: Cli, program: Command): void {
   addCommand(cli, program, 'wake', {
@@ -19,13 +19,13 @@ export function addWake(cli: Cli, program: Command): void {
 }
 
 /** Wakes a machine on behalf of another command, keeping progress messages off that command's standard output. */
-export const wakeFirst = (cli: Cli, node: string): Promise<void> =>
+export const wakeBeforeCommand = (cli: Cli, node: string): Promise<void> =>
   cli.clientOf(WAKE_CALLS).wake({ node }, (notice) => cli.say(`populi: ${textOf(notice)}`), cli.untilEnd)
 
 function textOf(notice: WakeNotice): string {
   const { node } = notice
   if (notice.type === 'sent')
-    return `${listed(notice.by)} sent the magic packet to ${node}. Waiting up to ${WAIT} for it.\n`
+    return `${joinWithAnd(notice.by)} sent the magic packet to ${node}. Waiting up to ${WAIT} for it.\n`
   if (notice.tookMs === undefined) return `${node} is awake already.\n`
-  return `${node} is awake after ${durationText(notice.tookMs)}.\n`
+  return `${node} is awake after ${formatDuration(notice.tookMs)}.\n`
 }

@@ -1,7 +1,7 @@
 /** The magic packet, and the broadcast addresses to which a machine can send it. */
 
 /** A network card of a sleeping machine. */
-export interface Card {
+export interface WakeCard {
   readonly mac: string
   /** Its IPv4 address with the length of the prefix, such as `192.168.1.20/24`. */
   readonly cidr: string
@@ -20,23 +20,23 @@ const MAC_REPEATS = 16
 const PREFIX_MAX = 30
 
 /** Tunnels have the hardware address zero. */
-export const isUsable = ({ mac, cidr }: Card): boolean =>
+export const isUsable = ({ mac, cidr }: WakeCard): boolean =>
   MAC.test(mac) && mac !== '00:00:00:00:00:00' && subnetOf(cidr) !== undefined
 
 /**
  * Each packet goes to the broadcast address of one of the sender's own networks, so no record can direct it elsewhere.
  * 255.255.255.255 would leave through the default route only, which may be a VPN.
  */
-export function broadcastsFor(cards: readonly Card[], ownCidrs: readonly string[]): readonly Broadcast[] {
+export function broadcastsFor(cards: readonly WakeCard[], ownCidrs: readonly string[]): readonly Broadcast[] {
   return cards.filter(isUsable).flatMap(({ mac, cidr }) => {
-    const own = ownCidrs.find((one) => contains(one, hostOf(cidr)))
+    const own = ownCidrs.find((one) => subnetContainsHost(one, hostOf(cidr)))
     const subnet = subnetOf(own ?? '')
     if (own === undefined || subnet === undefined) return []
     return { from: hostOf(own), to: textOf(subnet.last), packet: magicPacket(mac) }
   })
 }
 
-export function contains(cidr: string, host: string): boolean {
+export function subnetContainsHost(cidr: string, host: string): boolean {
   const [subnet, address] = [subnetOf(cidr), numberOf(host)]
   return subnet !== undefined && address !== undefined && subnet.first <= address && address <= subnet.last
 }

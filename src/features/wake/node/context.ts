@@ -1,7 +1,7 @@
 import type { Clock, Logger, PeerId } from '../../../base/index.ts'
 import type { EventLog, MemberRegistry, MeshNode, Scheduler } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
-import type { System } from './system.ts'
+import type { WakeSystem } from './system.ts'
 
 /** The parts of the node that waking uses. */
 export interface WakeContext {
@@ -13,5 +13,5 @@ export interface WakeContext {
   readonly scheduler: Scheduler
   readonly events: Pick<EventLog, 'record' | 'listen'>
   readonly logger: Logger
-  readonly system: System
+  readonly system: WakeSystem
 }

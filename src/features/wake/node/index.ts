@@ -1,15 +1,21 @@
 /** Connects waking with the operating system and `populi.toml`. */
 
-import { durationText } from '../../../base/values/index.ts'
+import { formatDuration } from '../../../base/values/index.ts'
 import { settingsOf, writeSettings } from '../../../node/config/index.ts'
-import type { Host, Parts } from '../../../node/index.ts'
+import type { FeatureParts, Host } from '../../../node/index.ts'
 import { idleKind, type WAKE_CALLS, WAKE_SETTINGS, type WakeChange } from '../spec.ts'
-import { LINUX } from './system.ts'
+import { LINUX_WAKE_SYSTEM } from './system.ts'
 import { createWaking, type WakeService, type WakeSettings } from './waking.ts'
 
-export function create(host: Host): Parts<typeof WAKE_CALLS, WakeService> {
+export function create(host: Host): FeatureParts<typeof WAKE_CALLS, WakeService> {
   const logger = host.logger.child({ room: 'wake' })
-  const context = { ...host, self: host.identity.peerId, meta: host.stores.meta, logger, system: LINUX }
+  const context = {
+    ...host,
+    self: host.identity.peerId,
+    meta: host.stores.meta,
+    logger,
+    system: LINUX_WAKE_SYSTEM,
+  }
   return createWaking(context, settingsOf(host.config, WAKE_SETTINGS), (change) => save(host, change))
 }
 
@@ -23,8 +29,8 @@ function save({ dataDir, readConfig }: Host, { wakeable, sleepWhenIdleMs: ms }: 
   return settingsOf(readConfig(), WAKE_SETTINGS)
 }
 
-/** `durationText` drops all but the two largest units. */
+/** `formatDuration` drops all but the two largest units. */
 function idleText(ms: number): string {
   if (ms === 0) return 'off'
-  return idleKind.read(durationText(ms)) === ms ? durationText(ms) : `${ms} ms`
+  return idleKind.read(formatDuration(ms)) === ms ? formatDuration(ms) : `${ms} ms`
 }

@@ -2,7 +2,7 @@
 
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
 import { blockerOf, knowsFeature, type MemberView } from '../../../membership/index.ts'
-import { broadcastsFor, contains } from '../core/magic-packet.ts'
+import { broadcastsFor, subnetContainsHost } from '../core/magic-packet.ts'
 import type { WakeContext } from './context.ts'
 import { SEND_PACKET } from './messages.ts'
 import type { OwnCards } from './own-cards.ts'
@@ -75,7 +75,7 @@ export class PacketSender {
     // Other nodes are still tried last, because a node that listens only on a VPN may be in the same network too.
     const isNear = ({ record }: MemberView): boolean =>
       (record?.addresses ?? []).some((address) =>
-        cards.some(({ cidr }) => contains(cidr, address.split('/')[2] ?? '')),
+        cards.some(({ cidr }) => subnetContainsHost(cidr, address.split('/')[2] ?? '')),
       )
     const turned = (members: readonly MemberView[]): readonly MemberView[] => {
       const first = round % members.length

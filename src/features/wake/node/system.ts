@@ -5,14 +5,14 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { networkInterfaces, userInfo } from 'node:os'
 import { LIMITS } from '../../../base/index.ts'
-import { cardsBehind, kindOfInterface, type NetworkCard } from '../../../os/index.ts'
-import { type Broadcast, type Card, isUsable } from '../core/magic-packet.ts'
+import { findPhysicalCards, kindOfInterface, type NetworkCard } from '../../../os/index.ts'
+import { type Broadcast, isUsable, type WakeCard } from '../core/magic-packet.ts'
 import type { WakeCheck } from '../spec.ts'
 
-export type OwnCard = NetworkCard & Card
+export type OwnCard = NetworkCard & WakeCard
 
 /** The promises reject with the reason when the system refuses. */
-export interface System {
+export interface WakeSystem {
   cards(): readonly OwnCard[]
   broadcast(broadcast: Broadcast): Promise<void>
   wakeOnLan(card: OwnCard): Promise<WakeCheck['cards'][number]['state']>
@@ -25,7 +25,7 @@ export interface System {
 const DISCARD_PORT = 9
 const LOGIND = ['org.freedesktop.login1', '/org/freedesktop/login1', 'org.freedesktop.login1.Manager']
 
-export const LINUX: System = {
+export const LINUX_WAKE_SYSTEM: WakeSystem = {
   cards: () => cardsOf(networkInterfaces()),
 
   async broadcast({ from, to, packet }) {
@@ -77,7 +77,7 @@ export function cardsOf(table: ReturnType<typeof networkInterfaces>, system?: st
       const [name = label] = label.split(':')
       const kind = kindOfInterface(name, system)
       if (kind === 'overlay') return []
-      const cards = cardsBehind(name, system)
+      const cards = findPhysicalCards(name, system)
       return addresses.flatMap(({ address, cidr, mac, internal }): readonly OwnCard[] => {
         if (internal || cidr === null || address.startsWith('169.254.')) return []
         if (cards.length > 0) return cards.map((card) => ({ ...card, cidr }))

@@ -3,8 +3,8 @@
 import { z } from 'zod'
 import { encode, type PeerId } from '../../../base/index.ts'
 import { type NodeRecord, nodeRecordSchema } from '../../../membership/index.ts'
-import { savedItems } from '../../../store/index.ts'
-import { type Card, isUsable } from '../core/magic-packet.ts'
+import { loadSavedItems } from '../../../store/index.ts'
+import { isUsable, type WakeCard } from '../core/magic-packet.ts'
 import type { WakeContext } from './context.ts'
 
 const KEY = 'wakeable'
@@ -18,7 +18,7 @@ export class WakeableTable {
   constructor(context: WakeContext) {
     const { meta, logger, registry, node } = context
     this.context = context
-    const saved = savedItems(meta, KEY, ITEM, 'record of a wakeable machine', logger)
+    const saved = loadSavedItems(meta, KEY, ITEM, 'record of a wakeable machine', logger)
     this.known = new Map(saved.filter(([peer]) => registry.isAdmitted(peer as PeerId)))
     node.membership.watch((peer) => this.learn(peer))
   }
@@ -30,7 +30,7 @@ export class WakeableTable {
     return record && registry.isAdmitted(peer) && !node.orders.adminState(peer).isRetired ? record : undefined
   }
 
-  cardsOf(peer: PeerId): readonly Card[] {
+  cardsOf(peer: PeerId): readonly WakeCard[] {
     return this.recordOf(peer)?.wake_cards ?? []
   }
 

@@ -1,10 +1,10 @@
 /** Wakes machines. All work that waits for one machine, and `populi wake`, share one attempt. */
 
 import { CodedError, LIMITS, type NodeId, type PeerId, toCodedError } from '../../../base/index.ts'
-import { durationText } from '../../../base/values/index.ts'
+import { formatDuration } from '../../../base/values/index.ts'
 import type { NodeRecord } from '../../../membership/index.ts'
-import { EndingScheduler, sleep } from '../../../node/index.ts'
-import type { Sleep } from '../../../placement/index.ts'
+import { CancellableScheduler, sleep } from '../../../node/index.ts'
+import type { MachineSleepState } from '../../../placement/index.ts'
 import { networkOf } from '../core/magic-packet.ts'
 import type { WakeNotice } from '../spec.ts'
 import type { WakeContext } from './context.ts'
@@ -37,7 +37,7 @@ export class Waker {
   private readonly context: WakeContext
   private readonly wakeable: WakeableTable
   private readonly sender: PacketSender
-  private readonly timers: EndingScheduler
+  private readonly timers: CancellableScheduler
   private readonly startedAt: number
   /** `attempts` and `failures` have at most one entry per machine in the roster. */
   private readonly attempts = new Map<PeerId, Attempt>()
@@ -47,7 +47,7 @@ export class Waker {
     this.context = context
     this.wakeable = wakeable
     this.sender = sender
-    this.timers = new EndingScheduler(context.scheduler)
+    this.timers = new CancellableScheduler(context.scheduler)
     this.startedAt = context.clock.now()
     const { membership } = context.node
     membership.watch((peer) => {
@@ -57,7 +57,7 @@ export class Waker {
     })
   }
 
-  of(peer: PeerId): { readonly sleep: Sleep; readonly record: NodeRecord } | undefined {
+  of(peer: PeerId): { readonly sleep: MachineSleepState; readonly record: NodeRecord } | undefined {
     const record = this.wakeable.recordOf(peer)
     if (record === undefined || this.seemsAwake(peer)) return undefined
     const { node, registry, clock } = this.context
@@ -68,7 +68,7 @@ export class Waker {
     if (attempt !== undefined) {
       const { sentAt } = attempt
       const notice =
-        sentAt === undefined ? asleep : `${asleep}; woken ${durationText(clock.now() - sentAt)} ago`
+        sentAt === undefined ? asleep : `${asleep}; woken ${formatDuration(clock.now() - sentAt)} ago`
       return { record, sleep: { state: 'waking', notice } }
     }
     const error = this.lastingError(peer)
@@ -151,7 +151,7 @@ export class Waker {
       await sleep(this.timers, POLL_MS)
     }
     const senders = [...attempt.by].join(' and ')
-    throw new CodedError('wake.no_answer', { node, senders, wait: durationText(LIMITS.wakeWaitMsMax) })
+    throw new CodedError('wake.no_answer', { node, senders, wait: formatDuration(LIMITS.wakeWaitMsMax) })
   }
 
   private async sendRound(peer: PeerId, attempt: Attempt, round: number): Promise<void> {

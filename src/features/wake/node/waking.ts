@@ -1,7 +1,7 @@
 /** Connects the parts of waking. It takes less than a whole `Host`, so that it also runs in virtual time. */
 
 import type { ValuesOf } from '../../../base/values/index.ts'
-import type { Parts } from '../../../node/index.ts'
+import type { FeatureParts } from '../../../node/index.ts'
 import {
   type WAKE_CALLS,
   type WAKE_SETTINGS,
@@ -30,7 +30,7 @@ export function createWaking(
   context: WakeContext,
   initial: WakeSettings,
   save: (change: WakeChange) => WakeSettings,
-): Parts<typeof WAKE_CALLS, WakeService> {
+): FeatureParts<typeof WAKE_CALLS, WakeService> {
   const { node, system } = context
   let settings = initial
   const idleMs = (): number => (settings.wakeable ? settings.sleepWhenIdleMs : 0)

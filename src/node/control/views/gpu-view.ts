@@ -12,7 +12,7 @@ const nowSchema = z.object({
   programs: list(z.object({ pid: count, name: absent(text), usedMib: absent(count) })),
   evidence: list(z.object({ reason: text, detail: text, atUnixMs: unixMsField })),
 })
-export type GpuNowView = z.infer<typeof nowSchema>
+export type GpuLiveMetricsView = z.infer<typeof nowSchema>
 
 export const gpuSchema = z.object({
   uuid: text,
@@ -69,9 +69,9 @@ export const gpusSchema = list(nodeGpusSchema)
 export const releaseRequestSchema = z.object({ uuid: text.min(1) })
 
 /** Per-minute averages, oldest first, ending with the current minute. A value is absent if the device slept or the node was off. */
-export const hourSchema = z.object({
+export const gpuHourSchema = z.object({
   gpuPercent: list(absent(number)),
   temperatureC: list(absent(number)),
   usedMib: list(absent(number)),
 })
-export type GpuHour = z.infer<typeof hourSchema>
+export type GpuHour = z.infer<typeof gpuHourSchema>

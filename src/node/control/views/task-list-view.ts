@@ -37,7 +37,7 @@ export type TaskQuery = z.infer<typeof taskQuerySchema>
 
 /** A machine that could not be queried, so its tasks are missing from the list. */
 const unaskedSchema = z.object({ node: nodeIdField, why: text })
-export type Unasked = z.infer<typeof unaskedSchema>
+export type UnqueriedNode = z.infer<typeof unaskedSchema>
 
 export const taskPageSchema = z.object({
   /** The newest first. */

@@ -84,7 +84,7 @@ const leftOutSchema = z.object({
   /** For a large result of an earlier command: the only machines on which it is available to commands. */
   madeOn: optional(list(text)),
 })
-export type LeftOutView = z.infer<typeof leftOutSchema>
+export type ExcludedPathView = z.infer<typeof leftOutSchema>
 
 /** The files that are uploaded with the command, and those that are left out. */
 const sentFolderSchema = z.object({
@@ -106,7 +106,7 @@ const filesMovedSchema = z.object({
   filesTotal: count,
   bytesTotal: count,
 })
-export type FilesMoved = z.infer<typeof filesMovedSchema>
+export type FileTransferProgress = z.infer<typeof filesMovedSchema>
 
 export const taskSchema = z.object({
   taskId: taskIdField,

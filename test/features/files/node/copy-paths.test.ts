@@ -3,7 +3,7 @@ import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { encode } from '../../../../src/base/codec.ts'
-import { COPY_PATHS, requireNameOf } from '../../../../src/features/files/node/copy-paths.ts'
+import { COPY_PATHS, requireMatchingSourceName } from '../../../../src/features/files/node/copy-paths.ts'
 import { SERVE } from '../../../../src/features/files/node/messages.ts'
 
 const { findSource, placeOfCopy } = COPY_PATHS
@@ -59,6 +59,7 @@ it('R23: the source of a copy cannot choose where it lands', () => {
   const answerWith = (name: string) => SERVE.output.decode(encode({ ...served, name }), 'answer')
   expect(answerWith('f').name).toBe('f')
   for (const name of ['../../x', '..', 'a/b', '']) expect(() => answerWith(name)).toThrow('malformed')
-  expect(() => requireNameOf('models/f/', 'f')).not.toThrow()
-  for (const typed of ['f', '~']) expect(() => requireNameOf(typed, '.bashrc')).toThrow('is not the name of')
+  expect(() => requireMatchingSourceName('models/f/', 'f')).not.toThrow()
+  for (const typed of ['f', '~'])
+    expect(() => requireMatchingSourceName(typed, '.bashrc')).toThrow('is not the name of')
 })

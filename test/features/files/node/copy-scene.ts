@@ -1,11 +1,16 @@
 /** Three nodes that copy files to each other in virtual time. Their disks are lists of paths. */
 
 import { CodedError, type PeerId, present, silentLogger } from '../../../../src/base/index.ts'
-import { Copies } from '../../../../src/features/files/node/copies.ts'
+import { CopyCoordinator } from '../../../../src/features/files/node/copies.ts'
 import { CopyJobs } from '../../../../src/features/files/node/copy-jobs.ts'
 import { RELEASE, SERVE } from '../../../../src/features/files/node/messages.ts'
 import { ServedPaths } from '../../../../src/features/files/node/served-paths.ts'
-import type { Copied, CopyRequest, Progress, Served } from '../../../../src/features/files/process/index.ts'
+import type {
+  CopyRequest,
+  CopySummary,
+  Progress,
+  ServedTreeAccess,
+} from '../../../../src/features/files/process/index.ts'
 import type { CopyNotice, CopyRequestView } from '../../../../src/features/files/spec.ts'
 import type { AdminState } from '../../../../src/membership/index.ts'
 import type { NewEvent } from '../../../../src/node/events/node-events.ts'
@@ -27,7 +32,7 @@ export interface Transfer {
   readonly to: string
   readonly signal: AbortSignal | undefined
   readonly report: (progress: Progress) => void
-  readonly resolve: (copied: Copied) => void
+  readonly resolve: (copied: CopySummary) => void
   readonly reject: (error: CodedError) => void
 }
 
@@ -55,7 +60,7 @@ export class CopyScene {
       { remoteExecute: true, leaseGating: true, lends: name !== 'desk', because: [] as string[] },
     ]),
   )
-  private readonly copies = new Map<Name, Copies>()
+  private readonly copies = new Map<Name, CopyCoordinator>()
   private readonly transports = new Map<Name, VirtualTransport>()
 
   constructor() {
@@ -150,7 +155,7 @@ export class CopyScene {
     new CopyJobs(parts)
     this.copies.set(
       name,
-      new Copies({
+      new CopyCoordinator({
         ...parts,
         paths,
         peerOf,
@@ -163,7 +168,7 @@ export class CopyScene {
 
   private client(name: Name) {
     return {
-      serve: async (tree: { kind: string; path?: string }): Promise<Served> => {
+      serve: async (tree: { kind: string; path?: string }): Promise<ServedTreeAccess> => {
         const id = Buffer.from(`${name} ${tree.path}`).toString('base64url')
         this.served.add(`${name} ${tree.path}`)
         return { id, port: 1, key: 'k'.repeat(43) }
@@ -175,8 +180,8 @@ export class CopyScene {
         { to }: CopyRequest,
         report: (progress: Progress) => void,
         signal?: AbortSignal,
-      ): Promise<Copied> => {
-        const { promise, resolve, reject } = Promise.withResolvers<Copied>()
+      ): Promise<CopySummary> => {
+        const { promise, resolve, reject } = Promise.withResolvers<CopySummary>()
         signal?.addEventListener('abort', () =>
           reject(new CodedError('operation.cancelled', { what: 'copy of files' })),
         )

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest'
 import { CodedError, type PeerId, silentLogger } from '../../../../src/base/index.ts'
-import { HomeFiles } from '../../../../src/features/files/node/home-files.ts'
+import { SubmitterFiles } from '../../../../src/features/files/node/home-files.ts'
 import type { FilesClient, ScanSummary } from '../../../../src/features/files/process/index.ts'
 import type { Rpc } from '../../../../src/node/peers/rpc.ts'
 import { unpredictableTaskIds } from '../../../../src/node/submitter/task-ids.ts'
@@ -22,7 +22,7 @@ let told: number | undefined
 let answer: () => number
 let asked: string[]
 let forgotten: number
-let home: HomeFiles
+let home: SubmitterFiles
 let time: VirtualTime
 /** The times at which the worker was told that the results are home. */
 let released: number[]
@@ -44,7 +44,7 @@ beforeEach(() => {
   forgotten = 0
   released = []
   lost = 0
-  home = new HomeFiles({
+  home = new SubmitterFiles({
     client: client as unknown as FilesClient,
     rpc: { request } as unknown as Rpc,
     scheduler: time,

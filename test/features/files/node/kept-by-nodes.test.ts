@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest'
 import { CodedError, type PeerId, present, silentLogger, type TaskId } from '../../../../src/base/index.ts'
-import { KeptByNodes } from '../../../../src/features/files/node/kept-by-nodes.ts'
+import { KeptFilesManager } from '../../../../src/features/files/node/kept-by-nodes.ts'
 import type { CleanUpRequest } from '../../../../src/features/files/process/operations.ts'
 import type { NewEvent } from '../../../../src/node/events/node-events.ts'
 import { Rpc } from '../../../../src/node/peers/rpc.ts'
@@ -19,7 +19,7 @@ let lends: boolean
 let space: number
 let cleanUps: CleanUpRequest[]
 let events: NewEvent[]
-let nodes: Map<PeerId, KeptByNodes>
+let nodes: Map<PeerId, KeptFilesManager>
 
 beforeEach(() => {
   time = new VirtualTime()
@@ -31,13 +31,13 @@ beforeEach(() => {
   nodes = new Map([DESK, ATTIC].map((self) => [self, nodeAt(self, network)]))
 })
 
-function nodeAt(self: PeerId, network: VirtualNetwork): KeptByNodes {
+function nodeAt(self: PeerId, network: VirtualNetwork): KeptFilesManager {
   const life = new Incarnation(time)
   const transport = new VirtualTransport(self, life, network)
   network.attach(transport)
   const size = { files: 2, bytes: 10 }
   const at = time.wall() - 5000
-  return new KeptByNodes({
+  return new KeptFilesManager({
     transport,
     scheduler: life,
     clock: life,

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { afterSetup } from '../../../../src/features/files/node/setup.ts'
+import { wrapWithSetup } from '../../../../src/features/files/node/setup.ts'
 
 let workspace: string
 let copy: string
@@ -19,7 +19,7 @@ afterEach(() => rmSync(workspace, { recursive: true, force: true }))
 function run(script: string, setup: string, when: readonly string[] = ['uv.lock']) {
   const argv: [string, ...string[]] = ['sh', '-c', script]
   const command = { argv, env: { STEPS: '3' }, cwd: join(copy, 'src') }
-  const wrapped = afterSetup(command, copy, { run: setup, when: [...when] })
+  const wrapped = wrapWithSetup(command, copy, { run: setup, when: [...when] })
   const [program = '', ...args] = wrapped.argv
   const options = {
     cwd: command.cwd,

@@ -4,32 +4,40 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
 import {
-  type Copied,
+  type CollectedResults,
   type CopyRequest,
+  type CopySummary,
+  type DownloadSummary,
   FilesClient,
-  type Filled,
+  type FilledWorkspace,
   type FillRequest,
-  type Held,
-  type Home,
-  type HomeRequest,
   type Progress,
+  type ResultDownloadRequest,
   type ScanRequest,
   type ScanSummary,
-  type Served,
-  type Source,
+  type ServedTreeAccess,
   servedSchema,
+  type TransferSource,
   type Tree,
 } from '../../../../src/features/files/process/index.ts'
 
 /** What a node relies on. The compiler checks it. */
 type Expected = {
   scan(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary>
-  serve(tree: Tree): Promise<Served>
+  serve(tree: Tree): Promise<ServedTreeAccess>
   stopServing(id: string): Promise<void>
-  fill(request: FillRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Filled>
-  collect(execution: string): Promise<Held>
-  bringHome(request: HomeRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Home>
-  copy(request: CopyRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Copied>
+  fill(
+    request: FillRequest,
+    report: (progress: Progress) => void,
+    signal?: AbortSignal,
+  ): Promise<FilledWorkspace>
+  collect(execution: string): Promise<CollectedResults>
+  bringHome(
+    request: ResultDownloadRequest,
+    report: (progress: Progress) => void,
+    signal?: AbortSignal,
+  ): Promise<DownloadSummary>
+  copy(request: CopyRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<CopySummary>
   forget(what: { task: string } | { execution: string }): Promise<void>
   stop(): void
 }
@@ -70,7 +78,7 @@ test('a call that was cancelled before it began starts no process', async () => 
 })
 
 test('an answer of another node is checked', () => {
-  const source: Source = { id: 'a', port: 1, key: 'k'.repeat(43), hosts: ['127.0.0.1'] }
+  const source: TransferSource = { id: 'a', port: 1, key: 'k'.repeat(43), hosts: ['127.0.0.1'] }
   const { hosts: _, ...served } = source
   expect(servedSchema.safeParse(served).success).toBe(true)
   expect(servedSchema.safeParse({ ...served, port: 0 }).success).toBe(false)

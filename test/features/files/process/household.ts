@@ -2,14 +2,14 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../../../../src/base/index.ts'
-import { FilesWork } from '../../../../src/features/files/process/files-work.ts'
+import { FilesOperationRunner } from '../../../../src/features/files/process/files-work.ts'
 import type {
-  Filled,
-  Home,
+  DownloadSummary,
+  FilledWorkspace,
   OperationName,
   Request,
   Result,
-  Source,
+  TransferSource,
   Tree,
 } from '../../../../src/features/files/process/operations.ts'
 import { temporaryFolder } from './support.ts'
@@ -20,7 +20,7 @@ type ScanOptions = Partial<Request<'scan'>>
 
 const RUNNING = { signal: new AbortController().signal, report: () => undefined }
 
-export interface Begun extends Filled {
+export interface Begun extends FilledWorkspace {
   readonly task: string
   readonly worker: Worker
   readonly partOf: string | undefined
@@ -29,7 +29,7 @@ export interface Begun extends Filled {
 export class Household {
   readonly root = temporaryFolder()
   readonly folder = join(this.root, 'project')
-  private readonly works = new Map<Machine, FilesWork>()
+  private readonly works = new Map<Machine, FilesOperationRunner>()
   private tasks = 0
 
   constructor() {
@@ -38,14 +38,18 @@ export class Household {
   }
 
   restart(name: Machine): void {
-    this.works.set(name, new FilesWork(join(this.root, name)))
+    this.works.set(name, new FilesOperationRunner(join(this.root, name)))
   }
 
   call<Name extends OperationName>(at: Machine, name: Name, request: Request<Name>): Promise<Result<Name>> {
     return this.works.get(at)?.execute(name, request, RUNNING) as Promise<Result<Name>>
   }
 
-  async served<Value>(at: Machine, tree: Tree, use: (from: Source) => Promise<Value>): Promise<Value> {
+  async served<Value>(
+    at: Machine,
+    tree: Tree,
+    use: (from: TransferSource) => Promise<Value>,
+  ): Promise<Value> {
     const served = await this.call(at, 'serve', tree)
     try {
       return await use({ ...served, hosts: ['127.0.0.1'] })
@@ -82,7 +86,10 @@ export class Household {
   }
 
   /** @param isReleased whether the worker hears that its results are home. */
-  async fetch({ worker, task, partOf }: Begun, { deletes = false, isReleased = true } = {}): Promise<Home> {
+  async fetch(
+    { worker, task, partOf }: Begun,
+    { deletes = false, isReleased = true } = {},
+  ): Promise<DownloadSummary> {
     const request = {
       task,
       partOf,

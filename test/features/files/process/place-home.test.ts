@@ -19,7 +19,10 @@ import { dirname, join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { DiskMoves, type Moves } from '../../../../src/features/files/process/placing/moves.ts'
-import { type PlaceRequest, placeHome } from '../../../../src/features/files/process/placing/place-home.ts'
+import {
+  type PlaceRequest,
+  placeDownloadedResults,
+} from '../../../../src/features/files/process/placing/place-home.ts'
 import type { SentEntry } from '../../../../src/features/files/process/placing/versions.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
@@ -114,7 +117,7 @@ function placeInterrupted(request: PlaceRequest, step: number, disk: Moves): voi
   }
   const killed = before(step, kill, disk)
   try {
-    placeHome(request, killed)
+    placeDownloadedResults(request, killed)
   } catch (thrown) {
     if (thrown !== interruption) throw thrown
   }
@@ -173,7 +176,7 @@ describe('whatever the three versions of the files are', () => {
       fc.property(versions, fc.boolean(), (versions, isOld) => {
         age(isOld)
         const request = prepare(versions)
-        placeHome(request)
+        placeDownloadedResults(request)
         vi.restoreAllMocks()
         const { sent, here, back } = versions
         const own = Object.entries(here).filter(([path, text]) => sent[path] !== text)
@@ -199,15 +202,15 @@ describe('whatever the three versions of the files are', () => {
         (versions, step, isFetchedAgain, isPlain) => {
           const disk = isPlain ? new PlainDisk() : new DiskMoves()
           const whole = prepare(versions)
-          const home = placeHome(whole, disk)
+          const home = placeDownloadedResults(whole, disk)
           const files = read(whole.folder)
           const broken = prepare(versions)
           const staged = read(broken.staging)
           placeInterrupted(broken, step, disk)
           if (isFetchedAgain) write(broken.staging, staged)
-          expect(placeHome(broken, disk)).toEqual(home)
+          expect(placeDownloadedResults(broken, disk)).toEqual(home)
           expect(read(broken.folder)).toEqual(files)
-          expect(placeHome(broken, disk)).toEqual(home)
+          expect(placeDownloadedResults(broken, disk)).toEqual(home)
           expect(read(broken.folder)).toEqual(files)
         },
       ),
@@ -244,7 +247,7 @@ describe('whatever the three versions of the files are', () => {
             save(join(request.folder, path))
             isSaved = true
           })
-          placeHome(request, moves)
+          placeDownloadedResults(request, moves)
           vi.restoreAllMocks()
           expect(lost(isSaved ? ['saved'] : [], request.folder)).toEqual([])
         },
@@ -257,7 +260,7 @@ describe('whatever the three versions of the files are', () => {
 describe('a file that comes home', () => {
   const place = (versions: Partial<Versions>, moves?: Moves) => {
     const request = prepare({ sent: {}, here: {}, back: {}, deletes: false, isHashed: false, ...versions })
-    return { ...request, home: placeHome(request, moves) }
+    return { ...request, home: placeDownloadedResults(request, moves) }
   }
 
   test('lies beside the one that was changed here, under a name that tells where it comes from', () => {
@@ -301,7 +304,7 @@ describe('a file that comes home', () => {
     })
     chmodSync(join(request.folder, 'run'), 0o600)
     chmodSync(join(request.staging, 'run'), 0o755)
-    placeHome(request)
+    placeDownloadedResults(request)
     expect(lstatSync(join(request.folder, 'run')).mode & 0o777).toBe(0o700)
   })
 
@@ -317,7 +320,7 @@ describe('a file that comes home', () => {
     onTestFinished(() => rmSync(other, { recursive: true }))
     write(other, { b: 'new' })
     symlinkSync(other, join(request.folder, 'runs'))
-    expect(placeHome(request)).toMatchObject({ files: 2, beside: [] })
+    expect(placeDownloadedResults(request)).toMatchObject({ files: 2, beside: [] })
     expect(read(other)).toEqual({ a: 'new', b: 'new' })
     expect(readdirSync(other)).toEqual(['a', 'b'])
     expect(read(request.staging)).toEqual({})
@@ -356,9 +359,11 @@ describe('a file that comes home', () => {
       isHashed: false,
     })
     const full = failing('ENOSPC', (path) => path.endsWith('/b'))
-    expect(() => placeHome(request, full)).toThrow(`cannot place ${request.folder}/b: the disk is full`)
+    expect(() => placeDownloadedResults(request, full)).toThrow(
+      `cannot place ${request.folder}/b: the disk is full`,
+    )
     expect([read(request.folder), read(request.staging)]).toEqual([{ a: '1', c: '3' }, { b: '2' }])
-    expect(placeHome(request).files).toBe(3)
+    expect(placeDownloadedResults(request).files).toBe(3)
     expect(read(request.folder)).toEqual({ a: '1', b: '2', c: '3' })
   })
 })

@@ -4,7 +4,7 @@ import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileS
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { encode, LIMITS } from '../../../../src/base/index.ts'
-import { diskOf } from '../../../../src/features/files/process/disk.ts'
+import { readDiskSpace } from '../../../../src/features/files/process/disk.ts'
 import { sha256 } from '../../../../src/features/files/process/transfer/blocks.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 import { Household } from './household.ts'
@@ -19,7 +19,7 @@ test('R20: results that would nearly fill the disk wait at their worker', async 
   const begun = await mesh.begin('attic', await mesh.submit())
   write(begun.folder, { model: Buffer.alloc(1_000_000) })
   await mesh.end(begun)
-  vi.mocked(diskOf).mockReturnValueOnce({ totalBytes: 100_000_000, freeBytes: 1_060_000 })
+  vi.mocked(readDiskSpace).mockReturnValueOnce({ totalBytes: 100_000_000, freeBytes: 1_060_000 })
   await expect(mesh.fetch(begun)).rejects.toMatchObject({ code: 'files.no_room_here' })
   expect(await mesh.fetch(begun)).toMatchObject({ names: ['model'] })
 })
@@ -43,8 +43,8 @@ test('R19: an ordinary account deletes a copy with a read-only folder', () => {
 test('a file for which the store has no space goes as it is at the upload, and both ends say so', async () => {
   const mesh = new Household()
   write(mesh.folder, { small: 'old', large: Buffer.alloc(1_000_000) })
-  vi.mocked(diskOf).mockReturnValue({ totalBytes: 100_000_000, freeBytes: 500_000 })
-  const sent = await mesh.submit().finally(() => vi.mocked(diskOf).mockReset())
+  vi.mocked(readDiskSpace).mockReturnValue({ totalBytes: 100_000_000, freeBytes: 500_000 })
+  const sent = await mesh.submit().finally(() => vi.mocked(readDiskSpace).mockReset())
   write(mesh.folder, { small: 'newer', large: 'newer' })
   mesh.restart('desk')
   // A file system that can clone has the large file in the snapshot too.

@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { collectResults } from '../../../../src/features/files/process/copies/changes.ts'
-import { placeHome } from '../../../../src/features/files/process/placing/place-home.ts'
+import { placeDownloadedResults } from '../../../../src/features/files/process/placing/place-home.ts'
 import { scanFolder } from '../../../../src/features/files/process/scan/scan.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
@@ -88,7 +88,14 @@ test('a folder that nobody changed meanwhile becomes as the command has left its
         cpSync(held, staging, { recursive: true, verbatimSymlinks: true })
         // No file is fresh, because nobody changes it any more.
         const sent = new Map(entries.map((entry) => [entry.path, { ...entry, isFresh: false }]))
-        const home = placeHome({ folder, staging, sent, ...results, deletes: true, label: 'attic-98' })
+        const home = placeDownloadedResults({
+          folder,
+          staging,
+          sent,
+          ...results,
+          deletes: true,
+          label: 'attic-98',
+        })
         expect(contentOf(folder)).toEqual(wanted)
         expect(home).toMatchObject({ beside: [], stayed: [] })
       },

@@ -14,13 +14,13 @@ import { dirname, join } from 'node:path'
 import { afterAll, onTestFinished } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
 import {
-  type Copied,
+  type CollectedResults,
+  type CopySummary,
+  type DownloadSummary,
   FilesClient,
-  type Filled,
-  type Held,
-  type Home,
+  type FilledWorkspace,
   type Progress,
-  type Source,
+  type TransferSource,
   type Tree,
 } from '../../../../src/features/files/process/index.ts'
 
@@ -87,24 +87,24 @@ export class Pair {
   /** Keeps the tests apart. */
   private readonly id = `test-${made++}`
 
-  async offer(tree: Tree = { kind: 'sent', task: this.id }): Promise<Source> {
+  async offer(tree: Tree = { kind: 'sent', task: this.id }): Promise<TransferSource> {
     if (tree.kind === 'sent') await this.source.scan({ task: tree.task, folder: this.folder, also: [] })
     return { ...(await this.source.serve(tree)), hosts: ['127.0.0.1'] }
   }
 
   fill(
-    from: Source,
+    from: TransferSource,
     { execution = 'first', report = () => undefined, signal }: Options = {},
-  ): Promise<Filled> {
+  ): Promise<FilledWorkspace> {
     const request = { workspace: this.id, name: 'project', execution: this.execution(execution), from }
     return this.target.fill(request, report, signal)
   }
 
-  collect(execution = 'first'): Promise<Held> {
+  collect(execution = 'first'): Promise<CollectedResults> {
     return this.target.collect(this.execution(execution))
   }
 
-  async bringHome(name = 'first'): Promise<Home> {
+  async bringHome(name = 'first'): Promise<DownloadSummary> {
     const execution = this.execution(name)
     const served = await this.target.serve({ kind: 'held', execution })
     const from = { ...served, hosts: ['127.0.0.1'] }
@@ -112,7 +112,7 @@ export class Pair {
     return this.source.bringHome(request, () => undefined)
   }
 
-  copy(from: Source, to: string): Promise<Copied> {
+  copy(from: TransferSource, to: string): Promise<CopySummary> {
     return this.target.copy({ from, to }, () => undefined)
   }
 
@@ -121,7 +121,7 @@ export class Pair {
   }
 
   /** Scans the folder and sends it. */
-  async send(options: Options = {}): Promise<Filled> {
+  async send(options: Options = {}): Promise<FilledWorkspace> {
     const from = await this.offer()
     try {
       return await this.fill(from, options)

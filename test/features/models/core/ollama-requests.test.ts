@@ -1,6 +1,10 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
-import { factsOf, showAnswer, translate } from '../../../../src/features/models/core/ollama/index.ts'
+import {
+  buildShowAnswer,
+  parseModelFacts,
+  translate,
+} from '../../../../src/features/models/core/ollama/index.ts'
 import { parsedBody } from '../../../../src/features/models/http/index.ts'
 
 const TARGET = { model: 'chat', name: 'qwen', kind: 'llama-server', isLoaded: true }
@@ -121,10 +125,10 @@ it('a body with too many values is not parsed', async () => {
 
 it('/api/show claims tools and images unless the server denies them, and tells the context where clients look', () => {
   const props = { modalities: { vision: false }, chat_template_caps: { supports_tool_calls: false } }
-  expect(showAnswer('a', factsOf({ meta: 'junk' }, 7))).toMatchObject({
+  expect(buildShowAnswer('a', parseModelFacts({ meta: 'junk' }, 7))).toMatchObject({
     capabilities: ['completion', 'tools', 'vision'],
   })
-  expect(showAnswer('a', factsOf({ max_model_len: 4096 }, props))).toMatchObject({
+  expect(buildShowAnswer('a', parseModelFacts({ max_model_len: 4096 }, props))).toMatchObject({
     capabilities: ['completion'],
     parameters: 'num_ctx 4096',
     model_info: { 'general.architecture': 'unknown', 'unknown.context_length': 4096 },

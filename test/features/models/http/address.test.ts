@@ -7,12 +7,12 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { CodedError, LIMITS } from '../../../../src/base/index.ts'
 import { checkCaller } from '../../../../src/features/models/http/callers.ts'
 import {
-  bodyFor,
   freePort,
   ModelProxy,
   type ModelService,
   modelKey,
-  readQuestion,
+  parseModelRequest,
+  replaceModelInBody,
 } from '../../../../src/features/models/http/index.ts'
 
 let answer: ModelService['answer']
@@ -129,11 +129,11 @@ it('a deep body is refused, and a wide one is never parsed as a whole', async ()
   expect(deep).toMatchObject({ status: 413, text: expect.stringContaining('nesting of the body') })
   const parse = vi.spyOn(JSON, 'parse')
   onTestFinished(() => parse.mockRestore())
-  const wide = await readQuestion(
+  const wide = await parseModelRequest(
     CHAT,
     Buffer.from(`{"messages":[${'{},'.repeat(1_000_000)}{}],"model":"a"}`),
   )
-  expect(String(bodyFor(wide, 'b')).slice(-12)).toBe('"model":"b"}')
+  expect(String(replaceModelInBody(wide, 'b')).slice(-12)).toBe('"model":"b"}')
   expect(Math.max(...parse.mock.calls.map(([text]) => text.length))).toBeLessThan(100)
 })
 
@@ -145,9 +145,12 @@ it('whatever else a body has, its model is found and replaced as JSON.parse read
       fc.nat(2),
       async (rest, model, indent) => {
         const text = JSON.stringify({ ...rest, model, z: rest }, null, indent)
-        const question = await readQuestion(CHAT, Buffer.from(text))
+        const question = await parseModelRequest(CHAT, Buffer.from(text))
         expect(question.model).toBe(model)
-        expect(JSON.parse(String(bodyFor(question, 'b"')))).toEqual({ ...JSON.parse(text), model: 'b"' })
+        expect(JSON.parse(String(replaceModelInBody(question, 'b"')))).toEqual({
+          ...JSON.parse(text),
+          model: 'b"',
+        })
       },
     ),
   )
@@ -155,7 +158,8 @@ it('whatever else a body has, its model is found and replaced as JSON.parse read
 
 it('both turns of a conversation at /v1/responses are recognised', async () => {
   const turn = async (input: unknown) =>
-    (await readQuestion('/v1/responses', Buffer.from(JSON.stringify({ model: 'a', input })))).conversation
+    (await parseModelRequest('/v1/responses', Buffer.from(JSON.stringify({ model: 'a', input }))))
+      .conversation
   const second = [
     { role: 'user', content: [{ text: 'hi' }] },
     { role: 'assistant', content: 'ho' },
@@ -254,9 +258,11 @@ it.each([
 )
 
 it('a body from a Windows file gets another name for its model and keeps a seed of 64 bits', async () => {
-  const question = await readQuestion(
+  const question = await parseModelRequest(
     CHAT,
     Buffer.from('\ufeff{"model":"a",\r\n"seed":9223372036854775807,"t":1.0}'),
   )
-  expect(String(bodyFor(question, 'b'))).toBe('{"model":"b",\r\n"seed":9223372036854775807,"t":1.0}')
+  expect(String(replaceModelInBody(question, 'b'))).toBe(
+    '{"model":"b",\r\n"seed":9223372036854775807,"t":1.0}',
+  )
 })

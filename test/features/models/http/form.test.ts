@@ -6,11 +6,11 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { CodedError, LIMITS, MiB } from '../../../../src/base/index.ts'
 import { boundaryOf, formType } from '../../../../src/features/models/http/form.ts'
 import {
-  bodyFor,
-  joined,
+  joinBodyPieces,
   ModelProxy,
   type ModelService,
-  readQuestion,
+  parseModelRequest,
+  replaceModelInBody,
 } from '../../../../src/features/models/http/index.ts'
 
 const TRANSCRIBE = '/v1/audio/transcriptions'
@@ -38,12 +38,15 @@ it('wherever a form has its model, or if it has none, the server gets its own na
       }
       const sent = new Response(form)
       const boundary = boundaryOf(sent.headers.get('content-type') ?? '') ?? ''
-      const question = await readQuestion('/inference', Buffer.from(await sent.arrayBuffer()), boundary)
+      const question = await parseModelRequest('/inference', Buffer.from(await sent.arrayBuffer()), boundary)
       expect(question.model).toBe(modelAt > files.length ? undefined : 'écoute@desk')
       const headers = { 'content-type': formType(boundary) }
-      const got = await new Response(new Uint8Array(joined(bodyFor(question, 'whisper'))), {
-        headers,
-      }).formData()
+      const got = await new Response(
+        new Uint8Array(joinBodyPieces(replaceModelInBody(question, 'whisper'))),
+        {
+          headers,
+        },
+      ).formData()
       expect(got.getAll('model')).toEqual(['whisper'])
       const gotFiles = await Promise.all(got.getAll('file').map((file) => (file as Blob).arrayBuffer()))
       expect(gotFiles.map((file) => Buffer.from(file).toString('hex'))).toEqual(
@@ -57,7 +60,7 @@ it('wherever a form has its model, or if it has none, the server gets its own na
 it('a delimiter is found where one slice of the search ends', async () => {
   for (let short = 44; short < 60; short++) {
     const body = `${part('file', 'x'.repeat(4 * MiB - short))}${part('model', 'a')}--b--`
-    expect((await readQuestion(TRANSCRIBE, Buffer.from(body), 'b')).model).toBe('a')
+    expect((await parseModelRequest(TRANSCRIBE, Buffer.from(body), 'b')).model).toBe('a')
   }
 })
 

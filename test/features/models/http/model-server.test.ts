@@ -1,7 +1,12 @@
 /** The answers of vLLM and LM Studio in this file are written by hand after their documented fields. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
-import { Cancel, inventoryOf, ModelProxy, ModelServer } from '../../../../src/features/models/http/index.ts'
+import {
+  Cancel,
+  fetchServerInventory,
+  ModelProxy,
+  ModelServer,
+} from '../../../../src/features/models/http/index.ts'
 import { PlayedServer } from './played-server.ts'
 
 let played: PlayedServer
@@ -27,7 +32,7 @@ const ask = (): Promise<unknown> =>
 
 it('vLLM has its models always loaded', async () => {
   played.pages = { '/v1/models': { data: [{ id: 'org/a', owned_by: 'vllm', max_model_len: 4096 }] } }
-  expect(await inventoryOf(server)).toEqual({
+  expect(await fetchServerInventory(server)).toEqual({
     kind: 'vLLM',
     models: [{ name: 'org/a', isLoaded: true, entry: { max_model_len: 4096 } }],
   })
@@ -39,7 +44,7 @@ it('LM Studio tells which models are loaded', async () => {
     { key: 'b', loaded_instances: [], variants: ['b@q4_k_m', 'b@q8_0'], selected_variant: 'b@q4_k_m' },
   ]
   played.pages = { ...played.pages, '/api/ps': { error: 'unexpected' }, '/api/v1/models': { models } }
-  const found = await inventoryOf(server)
+  const found = await fetchServerInventory(server)
   expect(found).toMatchObject({
     unloads: [{ body: { instance_id: 'a' } }, { body: { instance_id: 'a:2' } }],
     kind: 'LM Studio',
@@ -55,18 +60,20 @@ it('LM Studio tells which models are loaded', async () => {
 
 it('neither a web server nor a model proxy is taken for a model server', async () => {
   played.pages = { '/v1/models': '<html>' }
-  expect(await inventoryOf(server)).toBe('stranger')
+  expect(await fetchServerInventory(server)).toBe('stranger')
   const address = new ModelProxy({ list: async () => [], answer: async () => undefined })
   await address.follow(['127.0.0.1:0'], { origins: [], token: undefined })
-  expect(await inventoryOf(new ModelServer(new URL(address.listeners.urls[0] ?? '').host))).toBe('stranger')
+  expect(await fetchServerInventory(new ModelServer(new URL(address.listeners.urls[0] ?? '').host))).toBe(
+    'stranger',
+  )
   address.listeners.close()
 })
 
 it('a busy server of an unknown kind is not asked for its list, but llama-server is', async () => {
-  expect(await inventoryOf(server, undefined, true)).toBe('busy')
+  expect(await fetchServerInventory(server, undefined, true)).toBe('busy')
   expect(played.fetched).not.toContain('/v1/models')
   played.pages = { '/props': {}, '/v1/models': { data: [{ id: 'a', owned_by: 'llamacpp' }] } }
-  expect(await inventoryOf(server, undefined, true)).toMatchObject({ kind: 'llama-server' })
+  expect(await fetchServerInventory(server, undefined, true)).toMatchObject({ kind: 'llama-server' })
 })
 
 it('a server with one thread has any time while its connection is open', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { firstContacts } from '../../../../src/features/models/node/first-contacts.ts'
+import { waitForFirstContacts } from '../../../../src/features/models/node/first-contacts.ts'
 import { SETTLING_MS } from '../../../../src/node/index.ts'
 import { VirtualTime } from '../../../node/support/virtual-time.ts'
 
@@ -12,11 +12,12 @@ it.each([
   const time = new VirtualTime()
   const other = { status: 'unseen', connected: false }
   let isOver = false
-  void firstContacts({ scheduler: time, nodes: () => [{ self: true }, other] } as never, time.now()).then(
-    () => {
-      isOver = true
-    },
-  )
+  void waitForFirstContacts(
+    { scheduler: time, nodes: () => [{ self: true }, other] } as never,
+    time.now(),
+  ).then(() => {
+    isOver = true
+  })
   await time.run(500)
   expect(isOver).toBe(false)
   Object.assign(other, afterwards)

@@ -8,7 +8,7 @@ import {
   missingWeights,
   weightsMib,
 } from '../../../../src/features/models/node/started/model-files.ts'
-import { Run } from '../../../../src/features/models/node/started/run.ts'
+import { ServerRun } from '../../../../src/features/models/node/started/run.ts'
 
 const home = mkdtempSync(join(tmpdir(), 'populi-weights-'))
 afterAll(() => rmSync(home, { recursive: true }))
@@ -50,7 +50,7 @@ it('servers that name one folder share its fetch, and one that is stopped does n
     awakeDuring: (work: unknown) => work,
   }
   const start = (name: string) => {
-    const run = new Run(context as never, name, () => undefined)
+    const run = new ServerRun(context as never, name, () => undefined)
     return { run, fetched: fetchOnce(run, { node: 'nas', path }) }
   }
   const first = start('first')

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { CodedError, silentLogger } from '../../../../src/base/index.ts'
-import { Cancel, readQuestion } from '../../../../src/features/models/http/index.ts'
+import { Cancel, parseModelRequest } from '../../../../src/features/models/http/index.ts'
 import { Router } from '../../../../src/features/models/node/router.ts'
 
 it.each([
@@ -26,7 +26,7 @@ it.each([
       { scheduler, logger: silentLogger, nodes: () => [] } as never,
       { own: { ask }, catalogue, waitMs: () => 1000 } as never,
     )
-    const question = await readQuestion('/v1/completions', Buffer.from('{"model":"big"}'))
+    const question = await parseModelRequest('/v1/completions', Buffer.from('{"model":"big"}'))
     const answered = router
       .answer(question, { from: nothing, finish: () => true } as never, new Cancel())
       .then(

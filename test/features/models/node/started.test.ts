@@ -3,9 +3,9 @@ import { expect, it } from 'vitest'
 import { Cancel } from '../../../../src/features/models/http/index.ts'
 import type { ModelsContext } from '../../../../src/features/models/node/context.ts'
 import { placeHelpers } from '../../../../src/features/models/node/started/helper-choice.ts'
-import { MemoryTurns } from '../../../../src/features/models/node/started/memory-turns.ts'
-import { Run } from '../../../../src/features/models/node/started/run.ts'
-import { withHome } from '../../../../src/features/models/start-table.ts'
+import { ServerMemoryQueue } from '../../../../src/features/models/node/started/memory-turns.ts'
+import { ServerRun } from '../../../../src/features/models/node/started/run.ts'
+import { expandHomeInCommand } from '../../../../src/features/models/start-table.ts'
 import { VirtualTime } from '../../../node/support/virtual-time.ts'
 
 const HELPERS = { command: ['rpc', '$PORT'], gpus: 1, minVramMib: undefined, machines: 1, on: undefined }
@@ -58,10 +58,10 @@ it('3 nodes: a free GPU comes before one with a model, and a distant machine is 
 
 it('a server that is in use keeps the memory for as long as its start has taken', async () => {
   const time = new VirtualTime()
-  const turns = new MemoryTurns(() => ({ totalMib: 100, freeMib: 100 }))
+  const turns = new ServerMemoryQueue(() => ({ totalMib: 100, freeMib: 100 }))
   const [first, second] = ['a', 'b'].map(
-    (name) => new Run({ scheduler: time } as never, name, () => undefined),
-  ) as [Run, Run]
+    (name) => new ServerRun({ scheduler: time } as never, name, () => undefined),
+  ) as [ServerRun, ServerRun]
   first.requests.add(new Cancel())
   await turns.take({ run: first, mib: 60 })
   first.enter('starting')
@@ -76,7 +76,7 @@ it('a server that is in use keeps the memory for as long as its start has taken'
 })
 
 it('a command may name the home folder as a shell does', () => {
-  expect(withHome(['~/bin/x', '--model=~/a', 'b~/c'], '/h/$1')).toEqual([
+  expect(expandHomeInCommand(['~/bin/x', '--model=~/a', 'b~/c'], '/h/$1')).toEqual([
     '/h/$1/bin/x',
     '--model=/h/$1/a',
     'b~/c',

@@ -2,23 +2,27 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../../src/base/index.ts'
 import { textWidth } from '../../../../src/cli/render/text.ts'
-import { screen, wholePicture } from '../../../../src/features/overview/cli/picture.ts'
+import { renderTopScreen, renderTopSnapshot } from '../../../../src/features/overview/cli/picture.ts'
 import { type Display, hasUnicode } from '../../../../src/features/overview/cli/spans.ts'
-import { press, type Shown, START } from '../../../../src/features/overview/cli/state.ts'
+import {
+  applyKeyPress,
+  INITIAL_TOP_STATE,
+  type TopScreenData,
+} from '../../../../src/features/overview/cli/state.ts'
 import type { OverviewView } from '../../../../src/features/overview/spec.ts'
 import { machine, meshTask, OVERVIEW } from '../../../node/control/fake-overview.ts'
 
-const WHAT: Shown = { view: OVERVIEW, heardAt: 0, now: 0 }
+const WHAT: TopScreenData = { view: OVERVIEW, heardAt: 0, now: 0 }
 const display = (columns: number, more: Partial<Display> = {}): Display => ({
   columns,
   isUnicode: true,
   paint: (_, text) => text,
   ...more,
 })
-const of = (view: Partial<OverviewView>): Shown => ({ ...WHAT, view: { ...OVERVIEW, ...view } })
+const of = (view: Partial<OverviewView>): TopScreenData => ({ ...WHAT, view: { ...OVERVIEW, ...view } })
 
 test('80 columns: machines, what is wrong, what runs, and what waits with the reason', () => {
-  expect(wholePicture(WHAT, display(80)).join('\n')).toMatchInlineSnapshot(`
+  expect(renderTopSnapshot(WHAT, display(80)).join('\n')).toMatchInlineSnapshot(`
     "Populi on desk  live  3 of 4 machines · 1 of 2 GPUs busy · 2 running · 1 waiting
      ! attic, RTX 3060: a GPU of the node has slowed itself down because of heat or
        too little power. Remedy: check its cooling and its power supply;
@@ -47,7 +51,7 @@ test('80 columns: machines, what is wrong, what runs, and what waits with the re
 })
 
 test('200 columns show what 80 leave out', () => {
-  const [narrow, wide] = [80, 200].map((columns) => wholePicture(WHAT, display(columns)).join('\n'))
+  const [narrow, wide] = [80, 200].map((columns) => renderTopSnapshot(WHAT, display(columns)).join('\n'))
   expect(wide).toContain('71 °C  0.3 of 24 GiB  "train llama"')
   expect(narrow).not.toContain('24 GiB')
 })
@@ -57,15 +61,16 @@ test('a machine of an older version has the cores and free memory of its record,
   const space = { bytes: 1e12, freeBytes: 2e9 }
   const full = machine('full', { usage: { cores: 1, cpuPercent: 0, memory: space, disk: space } })
   const paint = (colour: string, text: string) => (colour === 'yellow' ? `<${text.trim()}>` : text)
-  const text = wholePicture(of({ machines: [old, full] }), display(80, { paint })).join('\n')
+  const text = renderTopSnapshot(of({ machines: [old, full] }), display(80, { paint })).join('\n')
   expect(text).toContain('CPU 4 cores  RAM 3.0 GiB free\n')
   expect(text).toContain('<Disk 2.0 GB free>')
 })
 
 test('without Unicode every character is ASCII', () => {
-  const text = wholePicture(of({ tasks: [meshTask('81', 'Übung')] }), display(60, { isUnicode: false })).join(
-    '',
-  )
+  const text = renderTopSnapshot(
+    of({ tasks: [meshTask('81', 'Übung')] }),
+    display(60, { isUnicode: false }),
+  ).join('')
   expect(text).toMatch(/^[\x20-\x7e]*$/)
   expect(text).toContain('"?bung"')
 })
@@ -86,8 +91,12 @@ describe('old data looks old', () => {
       ...size,
       paint: (colour: string, text: string) => (colour === 'dim' ? `<${text}>` : text),
     }
-    const live = screen({ ...WHAT, now: 3000 }, START, dimmed)
-    const old = screen({ ...WHAT, now: 65_000, problem: 'the node is gone' }, START, dimmed)
+    const live = renderTopScreen({ ...WHAT, now: 3000 }, INITIAL_TOP_STATE, dimmed)
+    const old = renderTopScreen(
+      { ...WHAT, now: 65_000, problem: 'the node is gone' },
+      INITIAL_TOP_STATE,
+      dimmed,
+    )
     expect(live[0]).toContain('live  3 of 4')
     expect(old[0]).toContain('not live: 1 min 5 s old')
     expect(old[1]).toBe('< ! the node is gone>')
@@ -97,8 +106,12 @@ describe('old data looks old', () => {
 
   test('one machine does not answer: its row has the age of the figures', () => {
     const silent = machine('attic', { figures: { from: 'told', ageMs: 12_000, silence: 'no_answer' } })
-    expect(screen(of({ machines: [silent] }), START, size).join()).toContain('metrics are 12 s old')
-    expect(screen(of({ machines: [machine('attic')] }), START, size).join()).not.toContain('figures')
+    expect(renderTopScreen(of({ machines: [silent] }), INITIAL_TOP_STATE, size).join()).toContain(
+      'metrics are 12 s old',
+    )
+    expect(
+      renderTopScreen(of({ machines: [machine('attic')] }), INITIAL_TOP_STATE, size).join(),
+    ).not.toContain('figures')
   })
 })
 
@@ -110,9 +123,12 @@ test('text of other machines cannot move the cursor, change colours or break a l
     tasks: [meshTask('1', evil, { now: evil, submitter: name, node: name })],
     banners: [{ code: 'x', node: name, subject: evil, fault: evil, remedy: evil }],
   })
-  const panes = [START, press(press(START, 'down', view.view, 1).state, 'enter', view.view, 1).state]
-  const lines = panes.flatMap((state) => screen(view, state, { ...display(80), rows: 30 }))
-  expect([...lines, ...wholePicture(view, display(80))].join('')).not.toMatch(/[\p{Cc}\u202e]/u)
+  const panes = [
+    INITIAL_TOP_STATE,
+    applyKeyPress(applyKeyPress(INITIAL_TOP_STATE, 'down', view.view, 1).state, 'enter', view.view, 1).state,
+  ]
+  const lines = panes.flatMap((state) => renderTopScreen(view, state, { ...display(80), rows: 30 }))
+  expect([...lines, ...renderTopSnapshot(view, display(80))].join('')).not.toMatch(/[\p{Cc}\u202e]/u)
 })
 
 test('in a window of any size every pane fits, and what is selected is on the screen', () => {
@@ -142,8 +158,11 @@ test('in a window of any size every pane fits, and what is selected is on the sc
       fc.integer({ min: 1, max: 220 }),
       fc.integer({ min: 1, max: 50 }),
       (typed, columns, rows) => {
-        const state = typed.reduce((before, key) => press(before, key, what.view, rows).state, START)
-        const lines = screen(what, state, { ...display(columns), rows })
+        const state = typed.reduce(
+          (before, key) => applyKeyPress(before, key, what.view, rows).state,
+          INITIAL_TOP_STATE,
+        )
+        const lines = renderTopScreen(what, state, { ...display(columns), rows })
         expect(lines).toHaveLength(rows)
         for (const line of lines) expect(textWidth(line)).toBeLessThanOrEqual(columns)
         const isListed = state.pane === 'mesh' && state.filter === '' && state.selected !== undefined

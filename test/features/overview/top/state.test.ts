@@ -1,7 +1,12 @@
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/index.ts'
 import type { Key } from '../../../../src/features/overview/cli/keys.ts'
-import { press, START, type TopAction, type TopState } from '../../../../src/features/overview/cli/state.ts'
+import {
+  applyKeyPress,
+  INITIAL_TOP_STATE,
+  type TopAction,
+  type TopState,
+} from '../../../../src/features/overview/cli/state.ts'
 import { listedTask } from '../../../../src/features/overview/render/listed-task.ts'
 import type { OverviewView } from '../../../../src/features/overview/spec.ts'
 import { DONE } from '../../../node/control/fake-control.ts'
@@ -10,10 +15,10 @@ import { SWEEP } from '../sample-lists.ts'
 
 const OVERVIEW = { ...WITH_ENDED, ended: [] }
 
-function pressed(keys: readonly Key[], view: OverviewView = OVERVIEW, from: TopState = START) {
+function pressed(keys: readonly Key[], view: OverviewView = OVERVIEW, from: TopState = INITIAL_TOP_STATE) {
   const actions: TopAction[] = []
   const state = keys.reduce((before, key) => {
-    const { state: after, action } = press(before, key, view, 10)
+    const { state: after, action } = applyKeyPress(before, key, view, 10)
     if (action !== undefined) actions.push(action)
     return after
   }, from)
@@ -88,7 +93,7 @@ test('t lists all tasks, Enter opens an array to its members, and Escape goes ba
     partOf: undefined,
     selected: 'task 90',
   })
-  expect(at('down', 'enter', 'escape', 'escape').state).toEqual(START)
+  expect(at('down', 'enter', 'escape', 'escape').state).toEqual(INITIAL_TOP_STATE)
   expect(at('down', 'c', 'y').actions).toMatchObject([{ type: 'stop', task: { taskId: '90' } }])
   expect(at('end', 'c').state.notice).toBe('the task has ended already')
   expect(at('end', 'enter').actions).toEqual([{ type: 'details', taskId: DONE.taskId }])

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { HomeTerminal } from '../../../../src/cli/home-terminal.ts'
+import type { LocalTerminal } from '../../../../src/cli/home-terminal.ts'
 import { overviewSchema } from '../../../../src/features/overview/spec.ts'
 import { calling, cli } from '../../../cli/support.ts'
 import { FakeControl } from '../../../node/control/fake-control.ts'
@@ -10,7 +10,7 @@ const CLOSED = '\u001b[?1049l'
 
 function terminal() {
   const restored: boolean[] = []
-  const home: HomeTerminal = {
+  const home: LocalTerminal = {
     streams: ['stdin', 'stdout', 'stderr'],
     size: { columns: 80, rows: 24 },
     onResized: () => undefined,

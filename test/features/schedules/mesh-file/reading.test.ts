@@ -4,7 +4,10 @@ import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { processIo } from '../../../../src/cli/io.ts'
 import { absolutePathIn } from '../../../../src/features/schedules/cli/absolute-paths.ts'
-import { readMeshFile, shellLine } from '../../../../src/features/schedules/cli/mesh-file/read-mesh-file.ts'
+import {
+  expandNamedPathsForShell,
+  readMeshFile,
+} from '../../../../src/features/schedules/cli/mesh-file/read-mesh-file.ts'
 import { allTaskOptions } from '../../../../src/node/task-options/index.ts'
 import { cli } from '../../../cli/support.ts'
 import { folderForTest, meshFile } from './support.ts'
@@ -78,7 +81,9 @@ it.each([
 ])('the absolute path in %s is %s', (text, path) => expect(absolutePathIn(text)).toBe(path))
 
 it('a shell gets a path as one word, and keeps quoted and other names', () => {
-  const line = shellLine(`# Ada's\nprintf '%s|' @a-b/x k=@a-b ' @a-b ' " @a-b " me@a-b @c`, ['a-b'])
+  const line = expandNamedPathsForShell(`# Ada's\nprintf '%s|' @a-b/x k=@a-b ' @a-b ' " @a-b " me@a-b @c`, [
+    'a-b',
+  ])
   const env = { POPULI_PATH_A_B: '/x $(y) *' }
   expect(execFileSync('/bin/sh', ['-c', line], { env }).toString()).toBe(
     '/x $(y) */x|k=/x $(y) *| @a-b | @a-b |me@a-b|@c|',

@@ -2,12 +2,12 @@
 
 import type { VNode } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { KiB, MiB, sizeText } from '../../../../base/index.ts'
+import { formatSize, KiB, MiB } from '../../../../base/index.ts'
 import type { ArtifactView } from '../../../artifacts/spec.ts'
 import { ServerProblem } from '../banners.tsx'
 import { type Answer, call } from '../calls.ts'
-import { useLive } from '../live.ts'
-import { ACROSS_MESH, bytesOf, Output, SLOW_TIMEOUT_MS, save } from './parts.tsx'
+import { usePolledCall } from '../live.ts'
+import { base64ToBytes, MESH_QUERY_OPTIONS, Output, SLOW_TIMEOUT_MS, saveAsDownload } from './parts.tsx'
 
 /** The newest few artifacts are expanded by default, unless they are tables or too large for a phone. */
 const UNFOLDED_MAX = 4
@@ -15,7 +15,8 @@ const UNFOLDED_BYTES_MAX = MiB
 const TEXT_BYTES_MAX = 256 * KiB
 
 export function Artifacts({ taskId }: { taskId: string }): VNode | null {
-  const { artifacts = [], trouble: problem } = useLive('artifacts', { taskId }, ACROSS_MESH).value ?? {}
+  const { artifacts = [], trouble: problem } =
+    usePolledCall('artifacts', { taskId }, MESH_QUERY_OPTIONS).value ?? {}
   if (artifacts.length === 0 && problem === undefined) return null
   const newest = artifacts.slice(-UNFOLDED_MAX)
   const { compare } = new Intl.Collator(undefined, { numeric: true })
@@ -50,7 +51,7 @@ function Artifact({ taskId, name, bytes, atUnixMs, isNew }: ArtifactProps): VNod
   return (
     <details class="artifact" open={isOpen} onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
       <summary>
-        {name} <span class="dim">{sizeText(bytes)}</span>
+        {name} <span class="dim">{formatSize(bytes)}</span>
       </summary>
       <ServerProblem failure={got?.failure} />
       {got?.value && <Content name={name} base64={got.value.base64} />}
@@ -59,14 +60,14 @@ function Artifact({ taskId, name, bytes, atUnixMs, isNew }: ArtifactProps): VNod
 }
 
 function Content({ name, base64 }: { name: string; base64: string }): VNode {
-  const bytes = useMemo(() => bytesOf(base64), [base64])
+  const bytes = useMemo(() => base64ToBytes(base64), [base64])
   const picture = /\.(png|jpe?g|gif|webp|avif|svg)$/.exec(name.toLowerCase())?.[1]?.replace('svg', 'svg+xml')
   const isText = picture === undefined && bytes.length <= TEXT_BYTES_MAX && !bytes.includes(0)
   return (
     <>
       {picture !== undefined && <img alt={name} src={`data:image/${picture};base64,${base64}`} />}
       {isText && <Output text={new TextDecoder().decode(bytes)} />}
-      <button type="button" aria-label={`Save ${name}`} onClick={() => save(name, [bytes])}>
+      <button type="button" aria-label={`Save ${name}`} onClick={() => saveAsDownload(name, [bytes])}>
         Save
       </button>
     </>

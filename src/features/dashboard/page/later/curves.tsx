@@ -3,9 +3,9 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { PageCalls, TaskCurve } from '../../spec.ts'
-import { linkTo, useLive } from '../live.ts'
+import { linkTo, usePolledCall } from '../live.ts'
 import { Sentence } from '../parts.tsx'
-import { Refusal, SLOW_TIMEOUT_MS } from './parts.tsx'
+import { NodeErrorBanner, SLOW_TIMEOUT_MS } from './parts.tsx'
 
 /** Each poll reads megabytes of output. */
 const POLL_MS = 10_000
@@ -41,14 +41,14 @@ export function Curves({
   const [metric, setMetric] = useState<string>()
   const [wantsLog, setLog] = useState(false)
   const isFinal = (value: PageCalls['curves']['gets']): boolean => value.isFinal
-  const { value, failure } = useLive(
+  const { value, failure } = usePolledCall(
     'curves',
     { taskIds, metric },
     { pollMs: POLL_MS, isCostly: true, timeoutMs: SLOW_TIMEOUT_MS, isFinal },
   )
   if (value?.metric === undefined && !saysIfEmpty) return null
   if (value === undefined)
-    return failure === undefined ? <p class="dim">Reading…</p> : <Refusal failure={failure} />
+    return failure === undefined ? <p class="dim">Reading…</p> : <NodeErrorBanner failure={failure} />
   const { tasks, metrics, hasMore } = value
   return (
     <section aria-label="Curves">

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, VNode } from 'preact'
 import { Dialog } from '../parts.tsx'
-import type { Scene } from '../scene.ts'
+import type { DashboardContext } from '../scene.ts'
 import { Curves } from './curves.tsx'
 import { MachineDetails } from './machine-details.tsx'
 import { Heading } from './parts.tsx'
@@ -10,7 +10,7 @@ import { TaskDetails } from './task-details.tsx'
 
 interface DetailsProps {
   readonly opened: URLSearchParams
-  readonly scene: Scene
+  readonly scene: DashboardContext
   readonly isOld: boolean
   readonly onClose: () => void
   /** The messages that the dialog would otherwise cover. */
@@ -26,7 +26,7 @@ export function Details({ opened, scene, isOld, onClose, children }: DetailsProp
   )
 }
 
-function contentOf(opened: URLSearchParams, scene: Scene): VNode {
+function contentOf(opened: URLSearchParams, scene: DashboardContext): VNode {
   const [taskId, compared] = [opened.get('task'), opened.get('compare')]
   if (taskId !== null) return <TaskDetails key={taskId} taskId={taskId} scene={scene} />
   if (compared !== null)

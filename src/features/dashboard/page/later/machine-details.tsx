@@ -1,25 +1,38 @@
 /** The details dialog of a machine: its properties, GPU charts for the last hour, and events. */
 
 import type { VNode } from 'preact'
-import { eventSentence, sentenceOf } from '../../../../cli/render/index.ts'
-import { type Gpu, gib, gpuWork, isThere, machineNotices, metersOf } from '../../../overview/render/index.ts'
+import { eventSentence, formatReasonSentence } from '../../../../cli/render/index.ts'
+import {
+  type Gpu,
+  gib,
+  gpuWork,
+  isMachineOnline,
+  machineNotices,
+  metersOf,
+} from '../../../overview/render/index.ts'
 import type { MeshMachineView } from '../../../overview/spec.ts'
 import { Drain, StopLending } from '../actions.tsx'
 import { Banners } from '../banners.tsx'
 import { Chart, degrees, percent } from '../chart.tsx'
-import { useLive } from '../live.ts'
-import { Meters, placeOf } from '../machines.tsx'
+import { usePolledCall } from '../live.ts'
+import { describeMachineLink, Meters } from '../machines.tsx'
 import { Tags } from '../parts.tsx'
-import type { Scene } from '../scene.ts'
+import type { DashboardContext } from '../scene.ts'
 import { Tasks } from '../tasks.tsx'
 import { Facts, Heading, History } from './parts.tsx'
 
-export function MachineDetails({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode {
+export function MachineDetails({
+  machine,
+  scene,
+}: {
+  machine: MeshMachineView
+  scene: DashboardContext
+}): VNode {
   const { nodeId, role = 'admin', authority, gpus, others } = machine
-  const { events = [] } = useLive('machine', { node: nodeId }).value ?? {}
+  const { events = [] } = usePolledCall('machine', { node: nodeId }).value ?? {}
   const { banners, tasks } = scene.view
   const facts = {
-    Link: placeOf(machine),
+    Link: describeMachineLink(machine),
     Role: authority === 'none' ? role : `${role}, ${authority}`,
     Lending: `runs ${machine.remoteExecute ? '' : 'no '}tasks of other machines`,
     Version: machine.version,
@@ -32,7 +45,7 @@ export function MachineDetails({ machine, scene }: { machine: MeshMachineView; s
   const history = events.map(({ atUnixMs, type, reason }) => {
     return [
       atUnixMs,
-      `${nodeId} ${eventSentence(type)}${reason === undefined ? '' : ` (${sentenceOf(reason)})`}`,
+      `${nodeId} ${eventSentence(type)}${reason === undefined ? '' : ` (${formatReasonSentence(reason)})`}`,
     ] as const
   })
   return (
@@ -44,8 +57,8 @@ export function MachineDetails({ machine, scene }: { machine: MeshMachineView; s
       <Tags spans={machineNotices(machine)} />
       <Banners banners={banners.filter(({ node }) => node === nodeId)} />
       <Facts of={facts} />
-      {isThere(machine) && <Meters of={metersOf(machine)} />}
-      {isThere(machine) && gpus.map((gpu) => <GpuDetails key={gpu.uuid} gpu={gpu} scene={scene} />)}
+      {isMachineOnline(machine) && <Meters of={metersOf(machine)} />}
+      {isMachineOnline(machine) && gpus.map((gpu) => <GpuDetails key={gpu.uuid} gpu={gpu} scene={scene} />)}
       <Tasks title="Running here" tasks={tasks.filter(({ node }) => node === nodeId)} scene={scene} />
       {history.length > 0 && (
         <section>
@@ -57,14 +70,14 @@ export function MachineDetails({ machine, scene }: { machine: MeshMachineView; s
   )
 }
 
-function GpuDetails({ gpu, scene }: { gpu: Gpu; scene: Scene }): VNode {
+function GpuDetails({ gpu, scene }: { gpu: Gpu; scene: DashboardContext }): VNode {
   const { name, uuid, reason, hour, now, memoryMib } = gpu
   const evidence = (now?.evidence ?? []).map(
-    (one) => [one.atUnixMs, `${sentenceOf(one.reason)} (${one.detail})`] as const,
+    (one) => [one.atUnixMs, `${formatReasonSentence(one.reason)} (${one.detail})`] as const,
   )
   const facts = {
     State: <Tags spans={gpuWork(gpu, scene.view)} />,
-    Because: reason && sentenceOf(reason),
+    Because: reason && formatReasonSentence(reason),
     Power: now?.powerW === undefined ? undefined : `${now.powerW} W`,
     UUID: uuid,
   }

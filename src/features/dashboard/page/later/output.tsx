@@ -2,18 +2,18 @@
 
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import { sentencesOf } from '../../../../cli/render/index.ts'
+import { formatErrorSentences } from '../../../../cli/render/index.ts'
 import { counted } from '../../../overview/render/index.ts'
 import { call } from '../calls.ts'
-import { useLive } from '../live.ts'
-import type { Scene } from '../scene.ts'
-import { bytesOf, Output, Refusal, Search, SLOW_TIMEOUT_MS, save } from './parts.tsx'
+import { usePolledCall } from '../live.ts'
+import type { DashboardContext } from '../scene.ts'
+import { base64ToBytes, NodeErrorBanner, Output, Search, SLOW_TIMEOUT_MS, saveAsDownload } from './parts.tsx'
 
 interface OutputProps {
   readonly taskId: string
   readonly name: string
   readonly lines: readonly string[]
-  readonly scene: Scene
+  readonly scene: DashboardContext
 }
 
 export function TaskOutput({ taskId, name, lines, scene }: OutputProps): VNode {
@@ -34,9 +34,12 @@ export function TaskOutput({ taskId, name, lines, scene }: OutputProps): VNode {
 
 /** A search reads all output, so it is not repeated. */
 function Matches(asks: { taskId: string; text: string }): VNode {
-  const { value, failure } = useLive('search', asks, { timeoutMs: SLOW_TIMEOUT_MS, isFinal: () => true })
+  const { value, failure } = usePolledCall('search', asks, {
+    timeoutMs: SLOW_TIMEOUT_MS,
+    isFinal: () => true,
+  })
   if (value === undefined)
-    return failure === undefined ? <p class="dim">Searching…</p> : <Refusal failure={failure} />
+    return failure === undefined ? <p class="dim">Searching…</p> : <NodeErrorBanner failure={failure} />
   const { lines, count } = value
   return (
     <>
@@ -56,10 +59,10 @@ async function download(taskId: string, file: string): Promise<string> {
       { taskId, from },
       SLOW_TIMEOUT_MS,
     )
-    if (value === undefined) return sentencesOf(failure)
-    pieces.push(bytesOf(value.base64))
+    if (value === undefined) return formatErrorSentences(failure)
+    pieces.push(base64ToBytes(value.base64))
     from = value.next
   }
-  save(file, pieces)
+  saveAsDownload(file, pieces)
   return `The output is saved as ${file}.`
 }

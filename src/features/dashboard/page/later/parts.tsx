@@ -7,12 +7,12 @@ import type { Failure } from '../calls.ts'
 /** Long enough to download the largest artifact over a slow mobile link. */
 export const SLOW_TIMEOUT_MS = 120_000
 /** A long timeout, because each of the node's queries about a task may wait for unresponsive machines. */
-export const ACROSS_MESH = { timeoutMs: 20_000 }
+export const MESH_QUERY_OPTIONS = { timeoutMs: 20_000 }
 /** A search begins when the user has stopped typing for this long. */
 const TYPING_MS = 300
 
 /** Shows errors returned by the node. Connection failures are skipped, because the page already shows them. */
-export const Refusal = ({ failure }: { failure: Failure | undefined }): VNode => (
+export const NodeErrorBanner = ({ failure }: { failure: Failure | undefined }): VNode => (
   <ServerProblem failure={failure?.code === undefined ? undefined : failure} />
 )
 
@@ -25,10 +25,10 @@ export function Search({ label, onSearch }: { label: string; onSearch: (text: st
   return <input type="search" placeholder={label} aria-label={label} onInput={onInput} />
 }
 
-export const bytesOf = (base64: string): Uint8Array<ArrayBuffer> =>
+export const base64ToBytes = (base64: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(atob(base64), (sign) => sign.charCodeAt(0))
 
-export function save(name: string, pieces: Uint8Array<ArrayBuffer>[]): void {
+export function saveAsDownload(name: string, pieces: Uint8Array<ArrayBuffer>[]): void {
   const href = URL.createObjectURL(new Blob(pieces, { type: 'application/octet-stream' }))
   Object.assign(document.createElement('a'), { href, download: name }).click()
   setTimeout(() => URL.revokeObjectURL(href), SLOW_TIMEOUT_MS)

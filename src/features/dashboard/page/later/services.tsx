@@ -2,19 +2,19 @@
 
 import type { VNode } from 'preact'
 import { NO_SCHEDULES, type RunSummary, type ScheduleSummary } from '../../../overview/render/index.ts'
-import { linkTo, useLive } from '../live.ts'
+import { linkTo, usePolledCall } from '../live.ts'
 import { Sentence, Tags } from '../parts.tsx'
 import { Reasons } from '../tasks.tsx'
-import { Refusal } from './parts.tsx'
+import { NodeErrorBanner } from './parts.tsx'
 
 /** Polled rarely, because each poll queries every model server. */
 const MODELS_POLL_MS = 10_000
 
 export function Schedules(): VNode {
-  const { value, failure } = useLive('schedules', {})
+  const { value, failure } = usePolledCall('schedules', {})
   return (
     <section aria-label="Schedules" class="wide stack">
-      <Refusal failure={failure} />
+      <NodeErrorBanner failure={failure} />
       {value && (
         <ul class="card">
           {value.schedules.map((schedule) => (
@@ -65,11 +65,11 @@ function Run({ run, taskId, text }: RunSummary): VNode {
 }
 
 export function Models(): VNode {
-  const { value, failure } = useLive('models', {}, { pollMs: MODELS_POLL_MS })
+  const { value, failure } = usePolledCall('models', {}, { pollMs: MODELS_POLL_MS })
   const { models = [], notices = [] } = value ?? {}
   return (
     <section aria-label="Models" class="wide stack">
-      <Refusal failure={failure} />
+      <NodeErrorBanner failure={failure} />
       {models.length > 0 && (
         <ul class="card">
           {models.map(({ name, about, machines }) => (

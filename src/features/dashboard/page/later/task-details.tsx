@@ -2,35 +2,40 @@
 
 import type { VNode } from 'preact'
 import { commandLine } from '../../../../base/index.ts'
-import { ago, sentenceOf } from '../../../../cli/render/index.ts'
-import { elsewhereText, type ListedTask, named, waitingReasons } from '../../../overview/render/index.ts'
+import { ago, formatReasonSentence } from '../../../../cli/render/index.ts'
+import {
+  formatRemoteTaskHint,
+  type ListedTask,
+  replaceIdsWithNames,
+  waitingReasons,
+} from '../../../overview/render/index.ts'
 import type { TaskContent } from '../../spec.ts'
-import { ActionButton, Stop, told } from '../actions.tsx'
-import { linkTo, useLive } from '../live.ts'
+import { ActionButton, callAndDescribeResult, Stop } from '../actions.tsx'
+import { linkTo, usePolledCall } from '../live.ts'
 import { Sentence } from '../parts.tsx'
-import type { Scene } from '../scene.ts'
+import type { DashboardContext } from '../scene.ts'
 import { Reasons } from '../tasks.tsx'
 import { Artifacts } from './artifacts.tsx'
 import { Curves } from './curves.tsx'
 import { TaskOutput } from './output.tsx'
-import { ACROSS_MESH, Facts, Heading, History, Refusal } from './parts.tsx'
+import { Facts, Heading, History, MESH_QUERY_OPTIONS, NodeErrorBanner } from './parts.tsx'
 import { TaskPages } from './task-list.tsx'
 
 const NO_RIGHT =
   'this browser may not read it, or draw curves from it; `populi dashboard --may` gives the right `output`'
 
-export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene }): VNode {
+export function TaskDetails({ taskId, scene }: { taskId: string; scene: DashboardContext }): VNode {
   const { view, time, may } = scene
-  const { value, failure } = useLive('task', { taskId }, ACROSS_MESH)
+  const { value, failure } = usePolledCall('task', { taskId }, MESH_QUERY_OPTIONS)
   const { task: listed, content } = value ?? {}
   // The overview also has the tasks of machines that do not share their details.
   const seen = [...view.tasks, ...view.ended].find((one) => one.taskId === taskId)
   const task = listed ?? seen
   const { typedOn, partOf, source, hasMembers } = listed ?? {}
-  const elsewhere = seen && elsewhereText(seen, failure?.code)
+  const elsewhere = seen && formatRemoteTaskHint(seen, failure?.code)
   const whyNoOutput = elsewhere ?? (may.output ? undefined : NO_RIGHT)
   const facts = {
-    State: task && named((listed?.array === undefined && seen?.now) || task.now, view),
+    State: task && replaceIdsWithNames((listed?.array === undefined && seen?.now) || task.now, view),
     Submitted: task && `${ago(time - task.createdUnixMs)} on ${typedOn ?? task.submitter}`,
     Keeper: typedOn && task?.submitter,
     Lease: task?.leaseId,
@@ -47,7 +52,7 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene })
         {task && <Stop task={task} scene={scene} />}
         {listed && <RunAgain task={listed} scene={scene} />}
       </Heading>
-      {elsewhere === undefined && <Refusal failure={failure} />}
+      {elsewhere === undefined && <NodeErrorBanner failure={failure} />}
       {source === 'worker' && (
         <p class="banner yellow">Its submitter is away. This is what its worker has.</p>
       )}
@@ -66,12 +71,12 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene })
   )
 }
 
-function RunAgain({ task, scene }: { task: ListedTask; scene: Scene }): VNode | null {
+function RunAgain({ task, scene }: { task: ListedTask; scene: DashboardContext }): VNode | null {
   const { taskId, name, array, isRepeatable } = task
   if (!scene.may.runAgain || !isRepeatable) return null
   const button = (label: string, question: string, onlyFailed: boolean): VNode => {
     const run = (): Promise<string> =>
-      told('retry', { taskId, onlyFailed }, (made) => {
+      callAndDescribeResult('retry', { taskId, onlyFailed }, (made) => {
         location.assign(linkTo('task', made.taskId))
         return `"${name}" was submitted again as task ${made.taskId}.`
       })
@@ -94,13 +99,19 @@ function Course({
   files,
   name,
   scene,
-}: TaskContent & { name: string; scene: Scene }): VNode {
+}: TaskContent & { name: string; scene: DashboardContext }): VNode {
   const changes = (explanation?.nodes ?? []).map(({ node, eligible, conditions }) =>
-    named(`on ${node}: ${eligible ? 'nothing, it fits there' : conditions.join('; ')}`, scene.view),
+    replaceIdsWithNames(
+      `on ${node}: ${eligible ? 'nothing, it fits there' : conditions.join('; ')}`,
+      scene.view,
+    ),
   )
   const history = detail.history.map(({ atUnixMs, state, node, reason }) => {
     const where = node === undefined ? '' : ` (${node})`
-    return [atUnixMs, `${state}${where}${reason === undefined ? '' : `: ${sentenceOf(reason)}`}`] as const
+    return [
+      atUnixMs,
+      `${state}${where}${reason === undefined ? '' : `: ${formatReasonSentence(reason)}`}`,
+    ] as const
   })
   return (
     <>

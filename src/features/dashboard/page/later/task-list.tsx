@@ -4,13 +4,13 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { ago, stateColour } from '../../../../cli/render/index.ts'
 import type { TaskCursor, TaskState } from '../../../../node/control/index.ts'
-import { type ListedTask, unaskedText } from '../../../overview/render/index.ts'
+import { formatMissingTasksNotice, type ListedTask } from '../../../overview/render/index.ts'
 import type { PageCalls } from '../../spec.ts'
 import { Stop } from '../actions.tsx'
-import { linkTo, useLive } from '../live.ts'
+import { linkTo, usePolledCall } from '../live.ts'
 import { Sentence } from '../parts.tsx'
-import type { Scene } from '../scene.ts'
-import { ACROSS_MESH, Refusal, Search } from './parts.tsx'
+import type { DashboardContext } from '../scene.ts'
+import { MESH_QUERY_OPTIONS, NodeErrorBanner, Search } from './parts.tsx'
 
 type Query = PageCalls['tasks']['asks']
 
@@ -28,7 +28,7 @@ interface Choice {
   readonly set: (taskIds: readonly string[]) => void
 }
 
-export function AllTasks({ scene }: { scene: Scene }): VNode {
+export function AllTasks({ scene }: { scene: DashboardContext }): VNode {
   const [text, setText] = useState('')
   const [state, setState] = useState('')
   const [taskIds, set] = useState<readonly string[]>([])
@@ -70,14 +70,14 @@ export function AllTasks({ scene }: { scene: Scene }): VNode {
 }
 
 interface ListProps {
-  readonly scene: Scene
+  readonly scene: DashboardContext
   readonly choice?: Choice | undefined
 }
 
 export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNode {
   const [cursors, setCursors] = useState<readonly TaskCursor[]>([])
-  const { value, failure } = useLive('tasks', { ...query, before: cursors.at(-1) }, ACROSS_MESH)
-  if (value === undefined) return <Refusal failure={failure} />
+  const { value, failure } = usePolledCall('tasks', { ...query, before: cursors.at(-1) }, MESH_QUERY_OPTIONS)
+  if (value === undefined) return <NodeErrorBanner failure={failure} />
   const { tasks, next, unasked } = value
   const older = (): void => {
     // Ignore a second click that arrives before the next page has loaded.
@@ -85,10 +85,10 @@ export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNo
   }
   return (
     <div class="stack">
-      <Refusal failure={failure} />
+      <NodeErrorBanner failure={failure} />
       {(query.partOf === undefined || tasks.length === 0 ? unasked : []).map((one) => (
         <p key={one.node} class="banner yellow">
-          <Sentence text={unaskedText(one)} />
+          <Sentence text={formatMissingTasksNotice(one)} />
         </p>
       ))}
       <ul class="card">

@@ -15,24 +15,24 @@ import {
 import { LIMITS } from '../../../../base/index.ts'
 import {
   type Entry,
+  escapeNonUtf8Name,
   foldersAbove,
   haveSameStamps,
   isDisposable,
-  isMachineFolder,
-  isMachineName,
+  isMachineSpecificFolder,
+  isMachineSpecificName,
   isRepositoryName,
   nameOf,
   parentOf,
   type Stamps,
-  textNameOf,
 } from '../../core/index.ts'
-import { makeWritable, statIfExists, staysIn, tryRead } from '../disk.ts'
-import type { Stays } from '../operations.ts'
+import { makeWritable, statIfExists, staysInsideFolder, tryRead } from '../disk.ts'
+import type { PathLeftOnWorker } from '../operations.ts'
 import { fileEntry, folderEntry, portableTarget, walk } from '../walk.ts'
-import type { Focus } from './copy-record.ts'
+import type { PartialScanScope } from './copy-record.ts'
 
 /** The copy as it was when the command began. */
-export interface Before {
+export interface CopyBaseline {
   /** The files and links that were transferred into the copy. */
   readonly placed: ReadonlyMap<string, Stamps>
   readonly folders?: readonly string[]
@@ -42,7 +42,7 @@ export interface Before {
   readonly kept?: readonly string[]
   readonly beganMs?: number | undefined
   /** If set, only these paths can have changed. */
-  readonly focus?: Focus | undefined
+  readonly focus?: PartialScanScope | undefined
   /** The maximum number of entries checked for writes in a folder that stays on the worker. */
   readonly probesMax?: number
 }
@@ -54,7 +54,7 @@ interface Changes {
   readonly gone: Set<string>
   /** The folders that were examined. */
   readonly entered: ReadonlySet<string>
-  readonly stays: Stays[]
+  readonly stays: PathLeftOnWorker[]
 }
 
 interface Scope {
@@ -64,10 +64,14 @@ interface Scope {
   readonly hasEnded?: boolean
 }
 
-export function changesIn(folder: string, before: Before, { below, hasEnded = false }: Scope): Changes {
+export function findCopyChanges(
+  folder: string,
+  before: CopyBaseline,
+  { below, hasEnded = false }: Scope,
+): Changes {
   const scan = new Scan(folder, before, hasEnded)
   if (below === undefined) scan.enter('', 'all')
-  else if (staysIn(folder, below) && statIfExists(`${folder}/${below}`)?.isDirectory() === true)
+  else if (staysInsideFolder(folder, below) && statIfExists(`${folder}/${below}`)?.isDirectory() === true)
     scan.enter(below, 'all')
   const isMeant = (path: string): boolean =>
     (below === undefined || path.startsWith(`${below}/`)) && !path.split('/').some(isRepositoryName)
@@ -82,18 +86,18 @@ class Scan {
   readonly entries: Entry[] = []
   readonly unchanged = new Set<string>()
   readonly entered = new Set<string>()
-  readonly stays: Stays[] = []
+  readonly stays: PathLeftOnWorker[] = []
   private readonly folder: string
-  private readonly placed: Before['placed']
+  private readonly placed: CopyBaseline['placed']
   private readonly folders: ReadonlySet<string>
   private readonly keep: ReadonlySet<string>
   private readonly kept: ReadonlySet<string>
   private readonly beganMs: number
   private readonly hasEnded: boolean
-  private readonly before: Before
+  private readonly before: CopyBaseline
   private readonly roots: readonly string[]
 
-  constructor(folder: string, before: Before, hasEnded: boolean) {
+  constructor(folder: string, before: CopyBaseline, hasEnded: boolean) {
     const { placed, folders = [], keep, kept, beganMs = 0 } = before
     this.before = before
     this.folder = folder
@@ -112,7 +116,7 @@ class Scan {
     for (const one of found) {
       const inside = path === '' ? one.name : `${path}/${one.name}`
       const isSent = this.placed.has(inside) || this.folders.has(inside)
-      const because = this.keep.has(inside) ? 'kept' : isMachineName(one.name) ? 'machine' : undefined
+      const because = this.keep.has(inside) ? 'kept' : isMachineSpecificName(one.name) ? 'machine' : undefined
       if (isRepositoryName(one.name) && isSent) continue
       if (!isSent && takes === 'sent') continue
       if (!isSent && because !== undefined) this.recordIfWritten(inside, because)
@@ -126,11 +130,11 @@ class Scan {
     return around === 'all' && this.kept.has(path) ? 'new' : around
   }
 
-  private takeFolder(path: string, takes: Takes, given: Stays['because'] | undefined): void {
+  private takeFolder(path: string, takes: Takes, given: PathLeftOnWorker['because'] | undefined): void {
     const stats = statIfExists(`${this.folder}/${path}`)
     if (stats === undefined) return
     const found = this.namesIn(path)
-    const because = given ?? (isMachineFolder(found.map(({ name }) => name)) ? 'machine' : undefined)
+    const because = given ?? (isMachineSpecificFolder(found.map(({ name }) => name)) ? 'machine' : undefined)
     const isSent = this.folders.has(path)
     if (because !== undefined) this.recordIfWritten(path, because)
     if (because !== undefined && !isSent) return
@@ -153,7 +157,7 @@ class Scan {
     else this.entries.push({ kind: 'link', path, target })
   }
 
-  private recordIfWritten(path: string, because: Stays['because']): void {
+  private recordIfWritten(path: string, because: PathLeftOnWorker['because']): void {
     if (isDisposable(nameOf(path)) || this.stays.at(-1)?.path === path) return
     if (this.isWritten(path)) this.stays.push({ path, because })
   }
@@ -193,7 +197,7 @@ class Scan {
     let found = read()
     if (this.hasEnded && found.some(({ name }) => name.includes('\uFFFD'))) {
       for (const name of readdirSync(location, { encoding: 'buffer' })) {
-        const text = textNameOf(name)
+        const text = escapeNonUtf8Name(name)
         if (!name.equals(Buffer.from(text)))
           renameSync(Buffer.concat([Buffer.from(location), name]), location + text)
       }
@@ -203,7 +207,7 @@ class Scan {
   }
 }
 
-export function emptyFolders(entries: readonly Entry[]): number {
+export function countEmptyFolders(entries: readonly Entry[]): number {
   return entries.filter(
     ({ kind, path }, at) => kind === 'folder' && parentOf(entries[at + 1]?.path ?? '') !== path,
   ).length
@@ -218,18 +222,18 @@ export function collectResults(
   folder: string,
   placed: ReadonlyMap<string, Stamps>,
   into: string,
-  before: Omit<Before, 'placed'> = {},
-): { entries: Entry[]; deleted: string[]; stays: Stays[] } {
+  before: Omit<CopyBaseline, 'placed'> = {},
+): { entries: Entry[]; deleted: string[]; stays: PathLeftOnWorker[] } {
   const {
     entries: changed,
     gone,
     stays,
     entered,
-  } = changesIn(folder, { ...before, placed }, { hasEnded: true })
+  } = findCopyChanges(folder, { ...before, placed }, { hasEnded: true })
   mkdirSync(into, { recursive: true })
   for (const entry of changed) take(entry, `${folder}/${entry.path}`, `${into}/${entry.path}`)
   const isFolder = (path: string): boolean =>
-    staysIn(folder, path) && statIfExists(`${folder}/${path}`)?.isDirectory() === true
+    staysInsideFolder(folder, path) && statIfExists(`${folder}/${path}`)?.isDirectory() === true
   for (const path of (before.folders ?? []).toSorted().reverse())
     if (!entered.has(path) && !path.split('/').some(isRepositoryName) && !isFolder(path)) gone.add(path)
   // The submitter removes a folder when its last file is deleted, unless the folder is among the results.

@@ -11,14 +11,14 @@ import {
   type Entry,
   foldersAbove,
   isFile,
-  isMachineFolder,
+  isMachineSpecificFolder,
   isOptional,
   nameOf,
   type PlacedFile,
   parentOf,
   type Stamps,
 } from '../../core/index.ts'
-import { statIfExists, textOf, tryRead } from '../disk.ts'
+import { readNonEmptyText, statIfExists, tryRead } from '../disk.ts'
 import { PlacedTree } from '../transfer/placed.ts'
 import type { Workspace } from './workspaces.ts'
 
@@ -39,7 +39,7 @@ export class CopyRecord {
   constructor(workspace: Workspace) {
     this.workspace = workspace
     this.reset(PlacedTree.read(workspace.record))
-    for (const line of textOf(workspace.stateFile('changes'))?.split('\n') ?? []) {
+    for (const line of readNonEmptyText(workspace.stateFile('changes'))?.split('\n') ?? []) {
       // A full disk may have cut the line off.
       const [bytes, deleted] = tryRead(() => JSON.parse(line) as [string, string[]]) ?? []
       const tree = bytes && PlacedTree.decode(new Uint8Array(Buffer.from(bytes, 'base64')))
@@ -80,7 +80,7 @@ export class CopyRecord {
   }
 
   /** @returns the paths that may differ from the record, plus `more` and their ancestor folders; `undefined` if a full scan is needed. */
-  focus(more: readonly string[] = []): Focus | undefined {
+  focus(more: readonly string[] = []): PartialScanScope | undefined {
     const at = (path: string): Stats | undefined =>
       tryRead(() => statIfExists(`${this.workspace.folder}/${path}`))
     const changed = this.watch?.read()
@@ -117,7 +117,7 @@ export class CopyRecord {
     for (const path of this.watch.read() ?? []) this.doubted.add(path)
     // Machine-specific folders are rechecked because they are not watched, and markers such as `CACHEDIR.TAG` because they affect siblings.
     for (const path of this.doubted)
-      if (all.has(path) ? !isMachineFolder([nameOf(path)]) : !statIfExists(`${folder}/${path}`))
+      if (all.has(path) ? !isMachineSpecificFolder([nameOf(path)]) : !statIfExists(`${folder}/${path}`))
         this.doubted.delete(path)
   }
 
@@ -151,7 +151,7 @@ export class CopyRecord {
   }
 }
 
-export interface Focus {
+export interface PartialScanScope {
   readonly paths: string[]
   /** The names from `paths` that exist directly in a folder, or `undefined` if the whole folder must be read. */
   readonly namesIn: (folder: string) => string[] | undefined

@@ -1,7 +1,7 @@
 /** Synchronises a folder copy with the user's tree, except for the paths that stay on this machine. */
 
 import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats } from 'node:fs'
-import { CodedError, MiB, sizeText } from '../../../../base/index.ts'
+import { CodedError, formatSize, MiB } from '../../../../base/index.ts'
 import {
   compareFolder,
   describePaths,
@@ -10,8 +10,8 @@ import {
   foldersAbove,
   haveSameStamps,
   isFile,
-  isMachineFolder,
-  isMachineName,
+  isMachineSpecificFolder,
+  isMachineSpecificName,
   isRepositoryName,
   nameOf,
   parentOf,
@@ -19,17 +19,24 @@ import {
   type Stamps,
   type WantedFile,
 } from '../../core/index.ts'
-import { inFolder, removeTree, statIfExists, staysIn, textOf, writeWhole } from '../disk.ts'
-import type { Filled, Source } from '../operations.ts'
-import { NEWER } from '../store/task-folder.ts'
+import {
+  readNonEmptyText,
+  removeTree,
+  statIfExists,
+  staysInsideFolder,
+  withWorkingDirectory,
+  writeViaRename,
+} from '../disk.ts'
+import type { FilledWorkspace, TransferSource } from '../operations.ts'
+import { NOT_IN_SNAPSHOT_WARNING } from '../store/task-folder.ts'
 import type { MtimeOf } from '../transfer/file-placer.ts'
 import type { PlacedTree } from '../transfer/placed.ts'
 import { applyChanges } from '../transfer/pull.ts'
-import { type Running, Transfer } from '../transfer/transfer.ts'
-import { type Omits, sizeOf, walk } from '../walk.ts'
-import type { CopyRecord, Focus } from './copy-record.ts'
+import { type FilesOperationContext, Transfer } from '../transfer/transfer.ts'
+import { type OmitPredicate, sizeOf, walk } from '../walk.ts'
+import type { CopyRecord, PartialScanScope } from './copy-record.ts'
 import { hasSpare, keepSpare } from './local-content.ts'
-import { Returned } from './returned.ts'
+import { ReturnedResults } from './returned.ts'
 import type { Workspace } from './workspaces.ts'
 
 const NAMED_MAX = 3
@@ -44,20 +51,20 @@ interface Kept {
   readonly kept: readonly string[]
 }
 
-export function keptIn({ stateFile }: Workspace): Kept {
-  const [keep = '', kept = ''] = textOf(stateFile('kept'))?.split('\0\0') ?? []
+export function readKeptPaths({ stateFile }: Workspace): Kept {
+  const [keep = '', kept = ''] = readNonEmptyText(stateFile('kept'))?.split('\0\0') ?? []
   return { keep: keep.split('\0').filter(Boolean), kept: kept.split('\0').filter(Boolean) }
 }
 
-export function writeKept({ stateFile }: Workspace, { keep, kept }: Kept): void {
+export function writeKeptPaths({ stateFile }: Workspace, { keep, kept }: Kept): void {
   const text = `${keep.join('\0')}\0\0${[...new Set(kept)].join('\0')}`
-  if (text !== (textOf(stateFile('kept')) ?? '\0\0')) writeWhole(stateFile('kept'), text)
+  if (text !== (readNonEmptyText(stateFile('kept')) ?? '\0\0')) writeViaRename(stateFile('kept'), text)
 }
 
 interface Filling {
   readonly workspace: Workspace
   readonly record: CopyRecord
-  readonly from: Source
+  readonly from: TransferSource
   /** The revision of an attempt that is resumed. */
   readonly revision: string | undefined
   /** The command is an array member, so more members of the array may follow. */
@@ -67,7 +74,7 @@ interface Filling {
   readonly preload: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
 }
 
-export async function fillCopy(filling: Filling, running: Running): Promise<Filled> {
+export async function fillCopy(filling: Filling, running: FilesOperationContext): Promise<FilledWorkspace> {
   const { workspace, record, revision } = filling
   const { folder, stateFile } = workspace
   const { paths } = record.focus() ?? {}
@@ -102,10 +109,10 @@ export async function fillCopy(filling: Filling, running: Running): Promise<Fill
   else record.unwatch()
   rmSync(stateFile('returned'), { force: true })
   const missing = isSame ? [] : record.missing()
-  const lacks = `the worker lacks ${sizeText(sizeOf(missing).bytes)} of earlier results, which \`--with\` uploads`
+  const lacks = `the worker lacks ${formatSize(sizeOf(missing).bytes)} of earlier results, which \`--with\` uploads`
   const notices = [
     ...copy.notices,
-    ...describePaths({ [NEWER]: newer, [lacks]: missing.map(({ path }) => path) }),
+    ...describePaths({ [NOT_IN_SNAPSHOT_WARNING]: newer, [lacks]: missing.map(({ path }) => path) }),
   ]
   return { folder, ...moved, ...(git && { git }), ...(notices.length > 0 && { notices }) }
 }
@@ -116,7 +123,8 @@ function removeBytecode(folder: string, { files }: FolderChanges, record: CopyRe
     path.endsWith('.py') ? path.replace(/[^/]*$/, '__pycache__') : [],
   )
   for (const path of new Set(caches))
-    if (staysIn(folder, path) && record.list([path]).folders.length === 0) removeTree(`${folder}/${path}`)
+    if (staysInsideFolder(folder, path) && record.list([path]).folders.length === 0)
+      removeTree(`${folder}/${path}`)
 }
 
 class Copy {
@@ -130,17 +138,17 @@ class Copy {
   constructor(workspace: Workspace, keep: readonly string[]) {
     this.workspace = workspace
     this.keep = keep
-    const before = keptIn(workspace)
+    const before = readKeptPaths(workspace)
     const earlier = [...before.keep, ...before.kept].filter((path) => this.at(path) !== undefined)
     this.roots = new Set([...keep, ...earlier])
     this.hasChangedRules = `${before.keep}` !== `${keep}`
     this.save()
   }
 
-  compare(placed: PlacedTree, old: CopyRecord, focus: Focus | undefined): FolderChanges {
+  compare(placed: PlacedTree, old: CopyRecord, focus: PartialScanScope | undefined): FolderChanges {
     const { workspace } = this
     const before = old.list(focus?.paths)
-    const returned = new Returned(this.workspace)
+    const returned = new ReturnedResults(this.workspace)
     const known = (path: string) => returned.find(path) ?? old.find(path)
     const wanted = new Set(placed.entries.map(({ path }) => path))
     const isKept = (path: string): boolean =>
@@ -169,7 +177,7 @@ class Copy {
   }
 
   /** Omits the paths that stay on this machine, except for uploaded paths below them. */
-  private omits(sent: ReadonlySet<string>): Omits {
+  private omits(sent: ReadonlySet<string>): OmitPredicate {
     const staying = new Set<string>()
     const repositories = new Set<string>()
     return (path, inside) => {
@@ -179,10 +187,10 @@ class Copy {
         return false
       }
       const stays =
-        isMachineName(name) ||
+        isMachineSpecificName(name) ||
         this.roots.has(path) ||
         staying.has(parentOf(path)) ||
-        (inside !== undefined && isMachineFolder(inside))
+        (inside !== undefined && isMachineSpecificFolder(inside))
       if (stays && inside !== undefined) staying.add(path)
       return stays && !sent.has(path)
     }
@@ -193,7 +201,7 @@ class Copy {
     found: readonly Entry[],
     placed: PlacedTree,
     stamps: ReadonlyMap<string, Stamps>,
-    returned: Returned,
+    returned: ReturnedResults,
   ): Entry[] {
     const wanted = new Set(placed.entries.map(({ path }) => path))
     const isBelowRoot = (path: string): boolean =>
@@ -221,7 +229,7 @@ class Copy {
   }
 
   private save(): void {
-    writeKept(this.workspace, {
+    writeKeptPaths(this.workspace, {
       keep: this.keep,
       kept: [...this.roots].filter((path) => !this.keep.includes(path)),
     })
@@ -286,7 +294,9 @@ function isAsPlaced(folder: string, placed: PlacedTree, kept: ReadonlySet<string
 
   const isOfMachine = (name: string, path: string, stats: Stats): boolean =>
     !path.startsWith('.git/') &&
-    (isMachineName(name) || kept.has(path) || (stats.isDirectory() && isMachineFolder(readdirSync(path))))
+    (isMachineSpecificName(name) ||
+      kept.has(path) ||
+      (stats.isDirectory() && isMachineSpecificFolder(readdirSync(path))))
 
-  return inFolder(folder, () => isContentSame('')) && index === kinds.length
+  return withWorkingDirectory(folder, () => isContentSame('')) && index === kinds.length
 }

@@ -8,8 +8,16 @@ import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { LIMITS } from '../../../../base/index.ts'
 import { chooseDeletions, spaceAvailable } from '../../core/index.ts'
-import { diskOf, folderNameOf, namesIn, removeTree, removeTreeSlowly, textOf, tryRead } from '../disk.ts'
-import type { CleanedUp, CleanUpRequest, KeptList } from '../operations.ts'
+import {
+  folderNameOf,
+  namesIn,
+  readDiskSpace,
+  readNonEmptyText,
+  removeTree,
+  removeTreeAsync,
+  tryRead,
+} from '../disk.ts'
+import type { CleanUpRequest, CleanUpSummary, KeptList } from '../operations.ts'
 
 /** The state files of `Workspaces`. */
 const [STATE_FOLDER, HOLDER, NAME] = ['.populi', 'execution', 'name']
@@ -28,7 +36,7 @@ export class KeptFiles {
     mkdirSync(this.folder, { recursive: true })
     const copies: KeptList['copies'] = []
     for (const id of namesIn(this.at('workspaces'))) {
-      const name = textOf(this.at('workspaces', id, STATE_FOLDER, NAME))
+      const name = readNonEmptyText(this.at('workspaces', id, STATE_FOLDER, NAME))
       const usedUnixMs = changedAt(this.at('workspaces', id, STATE_FOLDER))
       if (name === undefined || usedUnixMs === undefined) continue
       const isTaken = this.holderOf(id) !== undefined
@@ -42,12 +50,12 @@ export class KeptFiles {
       const size = await sizeOnDisk(this.at('held', id, 'tree'))
       results.push({ id, execution: decodeURIComponent(id), sinceUnixMs, untilUnixMs, ...size })
     }
-    const disk = diskOf(this.folder)
+    const disk = readDiskSpace(this.folder)
     return { copies, results, disk, roomBytes: Math.floor(spaceAvailable({ copies, results, disk })) }
   }
 
   /** Deletes expired files, and evicts copies if space is short. */
-  async cleanUp({ workspaces, tasks, copiesMin }: CleanUpRequest): Promise<CleanedUp> {
+  async cleanUp({ workspaces, tasks, copiesMin }: CleanUpRequest): Promise<CleanUpSummary> {
     for (const id of namesIn(this.at('copies')))
       if ((changedAt(this.at('copies', id)) ?? 0) < Date.now() - LIMITS.reusedRecordsKeptMs)
         rmSync(this.at('copies', id), { recursive: true })
@@ -70,7 +78,7 @@ export class KeptFiles {
     const gone = copies.filter(({ id }) => chosen.copies.includes(id) && this.holderOf(id) === undefined)
     for (const { id } of gone) this.discard('workspaces', id)
     for (const id of chosen.results) this.discard('held', id)
-    await removeTreeSlowly(this.at('deleted'))
+    await removeTreeAsync(this.at('deleted'))
     return {
       copies: gone.length,
       bytes: gone.reduce((sum, { bytes }) => sum + bytes, 0),
@@ -84,12 +92,12 @@ export class KeptFiles {
   }
 
   private untilOf(id: string): number | undefined {
-    const text = textOf(this.at('held', id, UNTIL))
+    const text = readNonEmptyText(this.at('held', id, UNTIL))
     return text === undefined ? undefined : Number(text)
   }
 
   private holderOf(id: string): string | undefined {
-    return textOf(this.at('workspaces', id, STATE_FOLDER, HOLDER))
+    return readNonEmptyText(this.at('workspaces', id, STATE_FOLDER, HOLDER))
   }
 
   /** Moves the folder away first: deleting a large folder is slow, and a half-deleted one must not be used. */

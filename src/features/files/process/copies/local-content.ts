@@ -19,11 +19,11 @@ import {
 import { copyFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { MiB } from '../../../../base/index.ts'
-import { isOpenBelow, pathOfOpenFile } from '../../../../os/index.ts'
+import { isOpenFileInFolder, pathOfOpenFile } from '../../../../os/index.ts'
 import { type FileEntry, isSameVersion, type WantedFile } from '../../core/index.ts'
 import { statIfExists, tryRead } from '../disk.ts'
 import { hashedName } from '../transfer/blocks.ts'
-import type { Running } from '../transfer/transfer.ts'
+import type { FilesOperationContext } from '../transfer/transfer.ts'
 import { sizeOf } from '../walk.ts'
 import type { Workspace } from './workspaces.ts'
 
@@ -57,7 +57,7 @@ export class LocalContent {
     workspace: Workspace,
     others: readonly Workspace[],
     files: readonly WantedFile[],
-    { signal, report }: Running,
+    { signal, report }: FilesOperationContext,
   ): Promise<readonly WantedFile[]> {
     const earlier = others.flatMap(({ place }) => this.arriving.get(place) ?? [])
     this.arriving.set(workspace.place, { files, done: Promise.withResolvers() })
@@ -117,7 +117,7 @@ async function copyOut(
   const file = tryRead(() => openSync(`${folder}/${path}`, constants.O_NOFOLLOW | constants.O_NONBLOCK))
   if (file === undefined) return false
   try {
-    if (!isOpenBelow(file, folder) || !fstatSync(file).isFile()) return false
+    if (!isOpenFileInFolder(file, folder) || !fstatSync(file).isFile()) return false
     const from = pathOfOpenFile(file) ?? `${folder}/${path}`
     if (size < MiB) copyFileSync(from, part, constants.COPYFILE_FICLONE)
     else await copyFile(from, part, constants.COPYFILE_FICLONE)

@@ -2,18 +2,18 @@ import { appendFileSync, lstatSync, mkdirSync, renameSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { z } from 'zod'
 import type { FileEntry, PlacedFile } from '../../core/index.ts'
-import { numbersOf, stampsAt } from '../../core/index.ts'
-import { codeOf, statIfExists, staysIn, textOf, tryRead } from '../disk.ts'
+import { stampsAt, stampsToNumbers } from '../../core/index.ts'
+import { codeOf, readNonEmptyText, statIfExists, staysInsideFolder, tryRead } from '../disk.ts'
 import type { Workspace } from './workspaces.ts'
 
 const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
 
 /** Results that were moved back into their copy after the download. The next transfer recognises them by their original stamps. */
-export class Returned {
+export class ReturnedResults {
   private readonly files = new Map<string, PlacedFile>()
 
   constructor({ stateFile }: Workspace) {
-    for (const line of textOf(stateFile('returned'))?.split('\n') ?? []) {
+    for (const line of readNonEmptyText(stateFile('returned'))?.split('\n') ?? []) {
       // A full disk may have cut the line off.
       const [path, numbers] = tryRead(() => lineSchema.parse(JSON.parse(line))) ?? []
       if (path === undefined || numbers === undefined) continue
@@ -41,10 +41,10 @@ export function returnResults(
   const moved = files.filter((entry) => {
     const to = `${folder}/${entry.path}`
     try {
-      if (!staysIn(folder, entry.path) || statIfExists(to) !== undefined) return false
+      if (!staysInsideFolder(folder, entry.path) || statIfExists(to) !== undefined) return false
       mkdirSync(dirname(to), { recursive: true })
       renameSync(`${held}/${entry.path}`, to)
-      lines.push(JSON.stringify([entry.path, [...numbersOf(entry), ...numbersOf(lstatSync(to))]]))
+      lines.push(JSON.stringify([entry.path, [...stampsToNumbers(entry), ...stampsToNumbers(lstatSync(to))]]))
       return true
     } catch (thrown) {
       // A file that cannot be moved is uploaded again when it is needed.

@@ -1,17 +1,17 @@
 /** Completes the file in which a setup records its beginning and its end (`../../node/setup.ts`). */
 import { lstatSync, rmSync, writeFileSync } from 'node:fs'
 import { LIMITS } from '../../../../base/index.ts'
-import { type Entry, isFile, isMachineFolder, SETUP_BEGUN, setupFileOf } from '../../core/index.ts'
-import { namesIn, removeTree, statIfExists, textOf } from '../disk.ts'
+import { type Entry, isFile, isMachineSpecificFolder, SETUP_BEGUN, setupFileOf } from '../../core/index.ts'
+import { namesIn, readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
 import { walk } from '../walk.ts'
-import { type Before, changesIn } from './changes.ts'
+import { type CopyBaseline, findCopyChanges } from './changes.ts'
 import type { CopyRecord } from './copy-record.ts'
 import type { Workspace } from './workspaces.ts'
 
 /** Deletes every environment or cache that an interrupted setup wrote to, because tools would trust a half-installed package. */
-export function discardInterruptedSetup({ folder }: Workspace, before: Before): boolean {
-  if (textOf(setupFileOf(folder))?.trim() !== SETUP_BEGUN) return false
-  const { entries, stays } = changesIn(
+export function discardInterruptedSetup({ folder }: Workspace, before: CopyBaseline): boolean {
+  if (readNonEmptyText(setupFileOf(folder))?.trim() !== SETUP_BEGUN) return false
+  const { entries, stays } = findCopyChanges(
     folder,
     { ...before, probesMax: Number.POSITIVE_INFINITY },
     { hasEnded: true },
@@ -21,7 +21,8 @@ export function discardInterruptedSetup({ folder }: Workspace, before: Before): 
   for (const { path, because } of stays) {
     const root = `${folder}/${path}`
     // A `--keep` path may also contain the work of earlier commands, so only its new files are deleted.
-    const isMixed = because === 'kept' && lstatSync(root).isDirectory() && !isMachineFolder(namesIn(root))
+    const isMixed =
+      because === 'kept' && lstatSync(root).isDirectory() && !isMachineSpecificFolder(namesIn(root))
     for (const one of isMixed ? walk(root).filter(isNew) : []) removeTree(`${root}/${one.path}`)
     if (!isMixed && because !== 'too_deep') removeTree(root)
   }
@@ -39,7 +40,7 @@ export function recordWhatSetupMade(
   const file = setupFileOf(folder)
   const endedMs = statIfExists(file)?.mtimeMs
   if (endedMs === undefined || endedMs < beganMs) return
-  const [state, ...names] = (textOf(file) ?? '').trimEnd().split('\n')
+  const [state, ...names] = (readNonEmptyText(file) ?? '').trimEnd().split('\n')
   const { placed, folders } = record.list(names)
   const own = names.filter((name) => !placed.has(name) && !folders.includes(name))
   const made = results.filter(

@@ -10,27 +10,41 @@ import { CodedError, LIMITS, MiB } from '../../../../base/index.ts'
 import { filesOpenForWriting } from '../../../../os/index.ts'
 import {
   type Entry,
+  filterEntries,
   haveSameStamps,
   isAtOrBelow,
   isFile,
   OWN_FOLDER,
   parentOf,
-  selected,
   setupFileOf,
 } from '../../core/index.ts'
-import { codeOf, namesIn, readError, removeTree, statIfExists, staysIn, textOf } from '../disk.ts'
+import {
+  codeOf,
+  namesIn,
+  readError,
+  readNonEmptyText,
+  removeTree,
+  statIfExists,
+  staysInsideFolder,
+} from '../disk.ts'
 import { type KeptTree, KeptTrees } from '../kept-trees.ts'
-import type { Filled, FillRequest, Held, Request, Stays } from '../operations.ts'
-import { completeTree } from '../store/checkpoints.ts'
+import type {
+  CollectedResults,
+  FilledWorkspace,
+  FillRequest,
+  PathLeftOnWorker,
+  Request,
+} from '../operations.ts'
+import { buildCheckpointTree } from '../store/checkpoints.ts'
 import { copyTree } from '../transfer/copy.ts'
 import type { PlacedTree } from '../transfer/placed.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
-import type { Running } from '../transfer/transfer.ts'
-import type { About } from '../transfer/wire.ts'
+import type { FilesOperationContext } from '../transfer/transfer.ts'
+import type { TreeMetadata } from '../transfer/wire.ts'
 import { sizeOf } from '../walk.ts'
-import { type Before, changesIn, collectResults, emptyFolders } from './changes.ts'
-import { CopyRecord, type Focus } from './copy-record.ts'
-import { fillCopy, keptIn, writeKept } from './fill.ts'
+import { type CopyBaseline, collectResults, countEmptyFolders, findCopyChanges } from './changes.ts'
+import { CopyRecord, type PartialScanScope } from './copy-record.ts'
+import { fillCopy, readKeptPaths, writeKeptPaths } from './fill.ts'
 import type { KeptFiles } from './kept-files.ts'
 import { keepSpare, LocalContent } from './local-content.ts'
 import { returnResults } from './returned.ts'
@@ -59,7 +73,7 @@ export class WorkerCopies {
     this.kept = kept
   }
 
-  async fill(request: FillRequest, running: Running): Promise<Filled> {
+  async fill(request: FillRequest, running: FilesOperationContext): Promise<FilledWorkspace> {
     const { workspace: id, name, execution, from, isMember = false, resumes } = request
     const workspace = this.workspaces.take(id, name, execution)
     try {
@@ -100,25 +114,29 @@ export class WorkerCopies {
     return null
   }
 
-  async restore({ execution, below, from }: Request<'restore'>, running: Running): Promise<null> {
+  async restore(
+    { execution, below, from }: Request<'restore'>,
+    running: FilesOperationContext,
+  ): Promise<null> {
     const workspace = this.workspaceOf(execution)
     const to = join(workspace.folder, below)
-    if (!staysIn(workspace.folder, below)) throw readError('it is a link, or lies behind one', below)
+    if (!staysInsideFolder(workspace.folder, below))
+      throw readError('it is a link, or lies behind one', below)
     // Clears the download's staging folder, because an earlier command may have left links in it.
     if (!isAtOrBelow(workspace.folder, to.replace(/\/$/, ''))) removeTree(join(dirname(to), OWN_FOLDER))
     const { told } = await copyTree({ from, to, makesParents: true }, running)
     const { placed } = this.recordOf(workspace).list()
     for (const path of told.deleted)
-      if (placed.has(`${below}/${path}`) && staysIn(to, dirname(path)))
+      if (placed.has(`${below}/${path}`) && staysInsideFolder(to, dirname(path)))
         rmSync(`${to}/${path}`, { force: true })
     return null
   }
 
-  collect({ execution, keptMs, hasExited = false }: Request<'collect'>): Held {
+  collect({ execution, keptMs, hasExited = false }: Request<'collect'>): CollectedResults {
     const { entries, deleted, stays = [] } = this.held.find(execution) ?? this.hold(execution, hasExited)
     if (keptMs !== LIMITS.resultsKeptMs) this.kept.keepUntil(execution, Date.now() + keptMs)
     this.workspaces.giveBack(execution)
-    const folders = emptyFolders(entries)
+    const folders = countEmptyFolders(entries)
     return {
       files: entries.filter(({ kind }) => kind !== 'folder').length,
       bytes: sizeOf(entries).bytes,
@@ -142,7 +160,7 @@ export class WorkerCopies {
 
   forget(execution: string, isHome: boolean): void {
     this.workspaces.giveBack(execution)
-    const place = isHome ? textOf(join(this.held.folderOf(execution), PLACE)) : undefined
+    const place = isHome ? readNonEmptyText(join(this.held.folderOf(execution), PLACE)) : undefined
     const workspace = this.workspaces.at(place)
     const held = workspace && this.held.find(execution)
     if (workspace !== undefined && held !== undefined) {
@@ -162,7 +180,7 @@ export class WorkerCopies {
   madeTree(execution: string): ServedTree {
     const workspace = this.workspaceOf(execution)
     const { before, about } = this.stateOf(workspace)
-    const { entries } = changesIn(workspace.folder, before, {})
+    const { entries } = findCopyChanges(workspace.folder, before, {})
     const { folder } = workspace
     return new ServedTree({ folder, within: folder, entries, about, tolerates: 'changes' })
   }
@@ -171,15 +189,21 @@ export class WorkerCopies {
   checkpointTree(execution: string, below: string): ServedTree {
     const held = this.held.find(execution)
     if (held !== undefined) {
-      const entries = selected(held.entries, ({ path }) => isAtOrBelow(path, below))
-      return completeTree({ ...held, entries, below, nowMs: held.completeUntilMs ?? 0, open: new Map() })
+      const entries = filterEntries(held.entries, ({ path }) => isAtOrBelow(path, below))
+      return buildCheckpointTree({
+        ...held,
+        entries,
+        below,
+        nowMs: held.completeUntilMs ?? 0,
+        open: new Map(),
+      })
     }
     const workspace = this.workspaceOf(execution)
     const { folder } = workspace
-    const { entries, gone } = changesIn(folder, this.stateOf(workspace).before, { below })
+    const { entries, gone } = findCopyChanges(folder, this.stateOf(workspace).before, { below })
     for (const { path } of entries) gone.delete(path)
     const open = entries.length === 0 ? new Map() : filesOpenForWriting(folder)
-    return completeTree({ folder, entries, deleted: [...gone], below, nowMs: Date.now(), open })
+    return buildCheckpointTree({ folder, entries, deleted: [...gone], below, nowMs: Date.now(), open })
   }
 
   /** @throws CodedError `files.forgotten` */
@@ -210,10 +234,13 @@ export class WorkerCopies {
     this.records.delete(place)
   }
 
-  private stateOf(workspace: Workspace, focus?: Focus): { before: Before; about: About } {
+  private stateOf(
+    workspace: Workspace,
+    focus?: PartialScanScope,
+  ): { before: CopyBaseline; about: TreeMetadata } {
     const record = this.recordOf(workspace)
     const beganMs = statIfExists(workspace.stateFile('filled'))?.mtimeMs
-    const before = { ...keptIn(workspace), ...record.list(focus?.paths), beganMs, focus }
+    const before = { ...readKeptPaths(workspace), ...record.list(focus?.paths), beganMs, focus }
     return { before, about: { basis: record.hash, unseen: record.missing().map(({ path }) => path) } }
   }
 
@@ -234,8 +261,8 @@ export class WorkerCopies {
       return this.held.keep(execution, { folder, entries: [], deleted: [] })
     const { entries, deleted, stays } = collectResults(workspace.folder, before.placed, folder, before)
     const left = stays.filter(({ because }) => because === 'leads_out' || because === 'too_deep')
-    const { keep, kept } = keptIn(workspace)
-    if (left.length > 0) writeKept(workspace, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
+    const { keep, kept } = readKeptPaths(workspace)
+    if (left.length > 0) writeKeptPaths(workspace, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
     recordWhatSetupMade(workspace, entries, this.recordOf(workspace), before.beganMs)
     writeFileSync(workspace.stateFile('ended'), '')
     writeFileSync(join(this.held.folderOf(execution), PLACE), workspace.place)
@@ -259,7 +286,7 @@ export class WorkerCopies {
   /** The next command may arrive before a download is acknowledged. If its tree has a result's original stamps, that result was downloaded. */
   private returnWanted(id: string, workspace: Workspace, wanted: PlacedTree): void {
     for (const name of namesIn(join(this.root, 'held'))) {
-      const place = textOf(join(this.root, 'held', name, PLACE))
+      const place = readNonEmptyText(join(this.root, 'held', name, PLACE))
       const execution = decodeURIComponent(name)
       const held =
         place !== undefined && this.workspaces.isCopyOf(place, id) ? this.held.find(execution) : undefined
@@ -280,8 +307,8 @@ export class WorkerCopies {
 async function resume(folder: string, left: KeptTree, checkpoint: string): Promise<void> {
   const isTaken = (path: string): boolean => !isAtOrBelow(path, checkpoint) || LOG.test(path)
   for (const path of left.deleted)
-    if (isTaken(path) && staysIn(folder, parentOf(path))) removeTree(`${folder}/${path}`)
-  for (const entry of selected(left.entries, ({ path }) => isTaken(path))) {
+    if (isTaken(path) && staysInsideFolder(folder, parentOf(path))) removeTree(`${folder}/${path}`)
+  for (const entry of filterEntries(left.entries, ({ path }) => isTaken(path))) {
     const to = `${folder}/${entry.path}`
     if (entry.kind !== 'folder' || statIfExists(to)?.isDirectory() === false) removeTree(to)
     if (entry.kind === 'folder') mkdirSync(to, { recursive: true })
@@ -290,7 +317,7 @@ async function resume(folder: string, left: KeptTree, checkpoint: string): Promi
 }
 
 /** Finds the paths that a command has written beside its folder, such as `../results`. */
-function writtenBeside({ folder }: Workspace, beganMs = 0): Stays[] {
+function writtenBeside({ folder }: Workspace, beganMs = 0): PathLeftOnWorker[] {
   const own = [basename(folder), OWN_FOLDER, basename(setupFileOf(folder))]
   return namesIn(dirname(folder))
     .filter((name) => !own.includes(name))

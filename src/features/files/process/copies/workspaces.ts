@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:f
 import { basename, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
 import { OWN_FOLDER as STATE_FOLDER } from '../../core/index.ts'
-import { folderNameOf, namesIn, requireName, textOf, writeWhole } from '../disk.ts'
+import { folderNameOf, namesIn, readNonEmptyText, requireName, writeViaRename } from '../disk.ts'
 
 export interface Workspace {
   /** The name of this workspace's directory under `workspaces`. */
@@ -78,7 +78,7 @@ export class Workspaces {
   }
 
   join(place: string, execution: string): void {
-    writeWhole(
+    writeViaRename(
       join(this.root, place, STATE_FOLDER, 'execution'),
       [...new Set([...this.holders(place), execution])].join('\n'),
     )
@@ -126,7 +126,7 @@ export class Workspaces {
       join(this.root, place, STATE_FOLDER, 'execution'),
       this.holders(place).filter((one) => one !== execution),
     ]
-    if (others.length > 0) writeWhole(file, others.join('\n'))
+    if (others.length > 0) writeViaRename(file, others.join('\n'))
     else if (existsSync(file)) renameSync(file, join(this.root, place, STATE_FOLDER, 'last'))
     this.taken.delete(execution)
   }
@@ -139,7 +139,7 @@ export class Workspaces {
   }
 
   private stateFile(place: string, what: 'execution' | 'name' | 'last'): string | undefined {
-    return textOf(join(this.root, place, STATE_FOLDER, what))
+    return readNonEmptyText(join(this.root, place, STATE_FOLDER, what))
   }
 }
 

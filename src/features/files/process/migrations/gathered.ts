@@ -4,20 +4,20 @@ import { join } from 'node:path'
 import { isSameVersion } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import type { Request, Result } from '../operations.ts'
-import { type Downloads, stagingIn } from '../placing/downloads.ts'
+import { type Downloads, openStagingFolder } from '../placing/downloads.ts'
 import type { SentEntry } from '../placing/versions.ts'
 import { sha256 } from '../transfer/blocks.ts'
 import { pull } from '../transfer/pull.ts'
-import type { Running } from '../transfer/transfer.ts'
+import type { FilesOperationContext } from '../transfer/transfer.ts'
 import { fileEntry } from '../walk.ts'
 
-export async function bringGathered(
+export async function downloadGatheredResults(
   downloads: Downloads,
   request: Request<'bringGathered'>,
-  running: Running,
+  running: FilesOperationContext,
 ): Promise<Result<'bringGathered'>> {
   const { folder, from, label, node = '' } = request
-  const staging = stagingIn(folder, `keeper-${node}`)
+  const staging = openStagingFolder(folder, `keeper-${node}`)
   const came = staging.complete ?? staging.finish(await pull(from, staging, label, running))
   const seen = new Map<string, SentEntry>()
   for (const one of came.about?.seen ?? []) {

@@ -17,6 +17,7 @@ import { CodedError, decode, encode, LIMITS } from '../../../../base/index.ts'
 import {
   conflictName,
   type Entry,
+  type FileVersion,
   foldersAbove,
   haveSameStamps,
   isAtOrBelow,
@@ -25,32 +26,31 @@ import {
   KEEPER_LABEL,
   NO_STAMPS,
   nameOf,
-  numbersOf,
   OWN_FOLDER,
   parentOf,
   type Stamps,
-  type Version,
+  stampsToNumbers,
 } from '../../core/index.ts'
-import { changesIn } from '../copies/changes.ts'
+import { findCopyChanges } from '../copies/changes.ts'
 import {
   folderNameOf,
   namesIn,
-  removeTreeSlowly,
+  removeTreeAsync,
   requireName,
   statIfExists,
   tryRead,
-  writeWhole,
+  writeViaRename,
 } from '../disk.ts'
 import type { Request } from '../operations.ts'
 import type { GitView } from '../scan/git-view.ts'
 import type { PlacedResults } from '../store/placed-results.ts'
-import { copyTree, type Merge } from '../transfer/copy.ts'
+import { type CopyMergeHooks, copyTree } from '../transfer/copy.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
-import type { Running } from '../transfer/transfer.ts'
-import { type About, type GitState, gitStateSchema } from '../transfer/wire.ts'
+import type { FilesOperationContext } from '../transfer/transfer.ts'
+import { type GitState, gitStateSchema, type TreeMetadata } from '../transfer/wire.ts'
 
 /** `local` is absent for a folder. `isResult`: the entry was created on the keeper, so no upload has recorded it. */
-type Agreed = Version & {
+type Agreed = FileVersion & {
   readonly local: Stamps | undefined
   readonly isResult: boolean
   /** Set for a link. */
@@ -63,7 +63,10 @@ function agreedOn(entry: Entry, local: Stamps | undefined, isResult: boolean): A
   return { size, mtimeMs, target, isResult, local: entry.kind === 'folder' ? undefined : local }
 }
 
-function seenAs(path: string, { local, target, size, mtimeMs }: Agreed): NonNullable<About['seen']>[number] {
+function seenAs(
+  path: string,
+  { local, target, size, mtimeMs }: Agreed,
+): NonNullable<TreeMetadata['seen']>[number] {
   if (local === undefined) return { kind: 'folder', path }
   return target === undefined ? { kind: 'file', path, size, mtimeMs } : { kind: 'link', path, target }
 }
@@ -96,7 +99,7 @@ export class KeeperCopies {
 
   async update(
     { copy, name, from, spared, wanted }: Request<'updateKeeperCopy'>,
-    running: Running,
+    running: FilesOperationContext,
   ): Promise<{ folder: string }> {
     const folder = join(this.placeOf(copy), 'tree', requireName(name))
     mkdirSync(folder, { recursive: true, mode: 0o700 })
@@ -175,7 +178,7 @@ export class KeeperCopies {
     if (idle.length > 0) mkdirSync(bin, { recursive: true })
     for (const { id, place } of idle)
       renameSync(place, join(bin, `keeping-${folderNameOf(id)}-${Date.now()}`))
-    await removeTreeSlowly(bin)
+    await removeTreeAsync(bin)
     return idle.length
   }
 
@@ -193,7 +196,7 @@ export class KeeperCopies {
       [...agreed].flatMap(([path, { local }]) => (local ? [[path, local] as const] : [])),
     )
     const folders = [...agreed.keys()].filter((path) => !placed.has(path))
-    const { entries, gone } = changesIn(folder, { placed, folders }, {})
+    const { entries, gone } = findCopyChanges(folder, { placed, folders }, {})
     const isDeleted = (path: string): boolean => statIfExists(join(folder, path))?.isDirectory() ?? true
     return { folder, agreed, entries, deleted: [...gone].filter(isDeleted) }
   }
@@ -220,15 +223,15 @@ export class KeeperCopies {
   private write(copy: string, base: Base): void {
     const agreed = Array.from(base.agreed, ([path, { size, mtimeMs, local, isResult, target = '' }]) => [
       ...[path, isResult],
-      [size, mtimeMs, ...(local ? numbersOf(local) : [])],
+      [size, mtimeMs, ...(local ? stampsToNumbers(local) : [])],
       target,
     ])
-    writeWhole(join(this.placeOf(copy), 'base'), encode({ ...base, agreed }))
+    writeViaRename(join(this.placeOf(copy), 'base'), encode({ ...base, agreed }))
   }
 }
 
 /** One upload into a keeper's copy. Mutates the base that is passed in. */
-class Upload implements Merge {
+class Upload implements CopyMergeHooks {
   private readonly folder: string
   private readonly agreed: Base['agreed']
   private readonly spared: readonly string[]

@@ -4,7 +4,7 @@ import { closeSync, existsSync, openSync, readFileSync, readSync, writeFileSync 
 import { join } from 'node:path'
 import { z } from 'zod'
 import { bytesSchema, decode } from '../../../../base/index.ts'
-import { byPath, decodeManifest, isFile, stampsAt } from '../../core/index.ts'
+import { decodeManifest, indexByPath, isFile, stampsAt } from '../../core/index.ts'
 import { folderNameOf, removeTree, statIfExists, tryRead } from '../disk.ts'
 import type { KeptTree } from '../kept-trees.ts'
 import { type ContentStore, linkOrCopy } from '../store/content-store.ts'
@@ -30,7 +30,7 @@ export function unpackSnapshot(
   const folder = join(root, 'snapshots/of', folderNameOf(task))
   const index = tryRead(() => decode(indexSchema, readFileSync(join(folder, 'index')), 'index of a snapshot'))
   const [listed, places] = [
-    byPath(entries),
+    indexByPath(entries),
     new Float64Array(index?.places.slice().buffer ?? new ArrayBuffer(0)),
   ]
   for (const [at, { path }] of (index ? decodeManifest(index.manifest) : []).entries()) {

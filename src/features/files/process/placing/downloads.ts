@@ -10,7 +10,7 @@ import {
   encodeManifest,
   haveSameStamps,
   isFile,
-  isMachineName,
+  isMachineSpecificName,
   NO_STAMPS,
   nameOf,
   type Stamps,
@@ -18,25 +18,25 @@ import {
 } from '../../core/index.ts'
 import { codeOf, statIfExists, tryRead } from '../disk.ts'
 import type { KeptTree } from '../kept-trees.ts'
-import type { Home, HomeRequest, Request, Result } from '../operations.ts'
+import type { DownloadSummary, Request, Result, ResultDownloadRequest } from '../operations.ts'
 import type { Checkpoints } from '../store/checkpoints.ts'
 import { isStillResult } from '../store/placed-results.ts'
-import { type ResultFacts, seenBy } from '../store/result-log.ts'
+import { decodeSeenVersions, type ResultFacts } from '../store/result-log.ts'
 import type { Store } from '../store/store.ts'
 import type { TaskFolders } from '../store/task-folder.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { pull, stagedEntries } from '../transfer/pull.ts'
 import { Staging } from '../transfer/staging.ts'
-import type { Running, Told } from '../transfer/transfer.ts'
+import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
-import { placeHome } from './place-home.ts'
-import { type Delivered, PoolCopies, withoutDelivered } from './pool-copies.ts'
+import { placeDownloadedResults } from './place-home.ts'
+import { type DeliveredEntries, PoolCopies, withoutDelivered } from './pool-copies.ts'
 import { UnseenEdits } from './unseen-edits.ts'
 import type { SentEntry } from './versions.ts'
 import { mergeFiles } from './versions.ts'
 
 type Arrived = Pick<KeptTree, 'entries' | 'deleted' | 'about'>
-type Target = Pick<HomeRequest, 'folder' | 'label'>
+type Target = Pick<ResultDownloadRequest, 'folder' | 'label'>
 type Placing = Target & Pick<ResultFacts, 'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap'>
 
 export class Downloads {
@@ -54,11 +54,11 @@ export class Downloads {
     this.poolCopies = new PoolCopies(store.log)
   }
 
-  async bring(request: HomeRequest, running: Running): Promise<Home> {
+  async bring(request: ResultDownloadRequest, running: FilesOperationContext): Promise<DownloadSummary> {
     if (request.poolCopy !== undefined)
       return this.store.turns.run(request.poolCopy, () => this.bringNew(request, running))
     const { task, earlierAttempt, isInterim, isLayer = !isInterim && earlierAttempt === undefined } = request
-    const staging = stagingIn(
+    const staging = openStagingFolder(
       request.folder,
       [task, isInterim ? 'interim' : earlierAttempt].filter(Boolean).join('-'),
     )
@@ -68,7 +68,10 @@ export class Downloads {
   }
 
   /** Downloads the changes in a pool's folder copy that have not been downloaded yet. */
-  private async bringNew(request: HomeRequest, running: Running): Promise<Home> {
+  private async bringNew(
+    request: ResultDownloadRequest,
+    running: FilesOperationContext,
+  ): Promise<DownloadSummary> {
     const { task, partOf = task, folder, from, label } = request
     // The final download is not repeated: the worker may have moved files away since, and they would look deleted.
     const isLast = request.isInterim === undefined
@@ -77,13 +80,13 @@ export class Downloads {
       isLast && this.store.log.ofTasks(folder, [[Number(task), Number(task)]]).find((one) => one.id === id)
     if (done) return done.home
     const since = this.store.has(partOf) ? this.folders.of({ task: partOf }).tree.snapshot.since : 0
-    const newIn = ({ placed: { entries }, deleted, about }: Told) => {
+    const newIn = ({ placed: { entries }, deleted, about }: SourceTreeInfo) => {
       // The key includes the basis, because a shared copy is refilled after all its executions have left.
       const poolCopy = `${request.poolCopy} ${about?.basis}`
       const delivered = this.poolCopies.deliveredBy(poolCopy, folder, since)
       return { poolCopy, delivered, about, ...withoutDelivered({ entries, deleted }, delivered) }
     }
-    const staging = stagingIn(folder, task)
+    const staging = openStagingFolder(folder, task)
     const came = newIn(await pull(from, staging, label, running, (told) => newIn(told).entries))
     const facts = { ...this.describe(request, id, came, came.delivered), poolCopy: came.poolCopy }
     if (came.entries.length + came.deleted.length > 0)
@@ -93,8 +96,11 @@ export class Downloads {
   }
 
   /** Downloads the next result from a keeper. @returns `null` when there is none. */
-  async bringPending(request: Request<'bringPending'>, running: Running): Promise<Result<'bringPending'>> {
-    const staging = stagingIn(request.folder, `pending-${request.node}`)
+  async bringPending(
+    request: Request<'bringPending'>,
+    running: FilesOperationContext,
+  ): Promise<Result<'bringPending'>> {
+    const staging = openStagingFolder(request.folder, `pending-${request.node}`)
     const came = await this.download(request, staging, running)
     const { result } = came.about ?? {}
     if (result !== undefined)
@@ -103,10 +109,10 @@ export class Downloads {
     return null
   }
 
-  async placeCheckpoints(request: Request<'placeCheckpoints'>): Promise<Home> {
+  async placeCheckpoints(request: Request<'placeCheckpoints'>): Promise<DownloadSummary> {
     const { task, folder, below } = request
     const kept = this.checkpoints.completeOf(task)
-    const staging = stagingIn(folder, `${task}-checkpoints`)
+    const staging = openStagingFolder(folder, `${task}-checkpoints`)
     mkdirSync(join(staging.folder, below), { recursive: true })
     const options = {
       recursive: true,
@@ -144,9 +150,9 @@ export class Downloads {
   }
 
   private async download(
-    { from, label }: Pick<HomeRequest, 'from' | 'label'>,
+    { from, label }: Pick<ResultDownloadRequest, 'from' | 'label'>,
     staging: Staging,
-    running: Running,
+    running: FilesOperationContext,
   ): Promise<Arrived> {
     try {
       return staging.complete ?? staging.finish(await pull(from, staging, label, running))
@@ -160,15 +166,15 @@ export class Downloads {
   }
 
   private describe(
-    request: Omit<HomeRequest, 'execution' | 'from'>,
+    request: Omit<ResultDownloadRequest, 'execution' | 'from'>,
     id: string,
     { entries, deleted, about }: Arrived,
-    delivered?: Delivered,
+    delivered?: DeliveredEntries,
   ): ResultFacts {
     const { task, partOf = task, node = '', deletes, isInterim = false, isLayer = true } = request
     const folder = this.store.has(partOf) || this.store.has(task) ? this.folders.of(request) : undefined
     // Version 0.2 wrongly reports everything in a folder like `.git` as deleted.
-    const gone = deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineName))
+    const gone = deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineSpecificName))
     const seen = folder?.seen([...entries.map(({ path }) => path), ...gone], about, delivered) ?? {
       seen: new Uint8Array(encodeManifest([])),
       hashes: [],
@@ -195,7 +201,7 @@ export class Downloads {
     staging: Staging,
     came: Arrived,
     state: 'placed' | 'relayed',
-  ): Promise<Home> {
+  ): Promise<DownloadSummary> {
     const { store } = this
     return store.turns.run(folder, async () => {
       const earlier = facts.poolCopy
@@ -213,7 +219,7 @@ export class Downloads {
         if (isKept || facts.isLayer) await this.storeContent(entries, staging, label, isKept)
         const task = [facts.task, facts.submission].find((id) => store.has(id))
         if (task && !isKept) this.edits.backdate(this.folders.of({ task }).tree, staging.folder, entries)
-        const seen = seenBy(facts)
+        const seen = decodeSeenVersions(facts)
         const stayed = came.deleted.filter((path) => !facts.deletes && seen.get(path)?.kind !== 'folder')
         home = isKept
           ? { ...summarize(entries), stayed: stayed.slice(0, LIMITS.namedPathsMax) }
@@ -243,7 +249,7 @@ export class Downloads {
     }
   }
 
-  place(request: Placing, staging: Staging, came: Arrived, sent: Map<string, SentEntry>): Home {
+  place(request: Placing, staging: Staging, came: Arrived, sent: Map<string, SentEntry>): DownloadSummary {
     const { task, folder, node, deletes, label, isInterim } = request
     const entries = stagedEntries(staging.folder, came.entries, label)
     const deleted = came.deleted.filter((path) => sent.has(path))
@@ -278,7 +284,7 @@ export class Downloads {
     try {
       const isResult = (path: string): boolean =>
         resultAt(path)?.local.ino === statIfExists(join(folder, path))?.ino
-      const home = placeHome({
+      const home = placeDownloadedResults({
         folder,
         staging: staging.folder,
         entries,
@@ -306,7 +312,7 @@ export class Downloads {
   }
 }
 
-function summarize(entries: readonly Entry[]): Home {
+function summarize(entries: readonly Entry[]): DownloadSummary {
   const files = entries
     .filter(({ kind }) => kind !== 'folder')
     .sort((a, b) => sizeOf([b]).bytes - sizeOf([a]).bytes)
@@ -315,7 +321,7 @@ function summarize(entries: readonly Entry[]): Home {
 }
 
 /** @throws CodedError `files.folder_gone` instead of recreating the folder, where nobody would look for the results. */
-export function stagingIn(folder: string, id: string): Staging {
+export function openStagingFolder(folder: string, id: string): Staging {
   if (statIfExists(folder) === undefined) throw new CodedError('files.folder_gone', { folder })
   return new Staging(folder, id)
 }

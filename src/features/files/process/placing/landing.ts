@@ -6,16 +6,16 @@ import { LIMITS } from '../../../../base/index.ts'
 import {
   type Entry,
   isAtOrBelow,
-  isHarmless,
+  isConfigOrGitFileName,
+  isHarmlessConfigResult,
   isRepositoryName,
-  isSteeringName,
   linkStaysInside,
   NODE_FILES,
   nameOf,
   OWN_FOLDER,
 } from '../../core/index.ts'
 import { codeOf, statIfExists, tryRead } from '../disk.ts'
-import { relationOf, type SentEntry } from './versions.ts'
+import { compareFileContents, type SentEntry } from './versions.ts'
 
 interface LandingInit {
   readonly folder: string
@@ -23,7 +23,7 @@ interface LandingInit {
   readonly isResult?: (path: string) => boolean
 }
 
-export class Landing {
+export class DestinationGuard {
   private readonly request: LandingInit
   private readonly root: string
   /** The user's symbolic links through which results are written. */
@@ -67,14 +67,14 @@ export class Landing {
   /** Whether saving the file `result` at `path` would change the behaviour of populi or git. */
   steers(result: string, path: string): boolean {
     const name = nameOf(path)
-    if (!isSteeringName(name)) return false
+    if (!isConfigOrGitFileName(name)) return false
     const location = `${this.root}/${path}`
     const [own, here] = [statIfExists(result), this.at(path)]
-    if (here !== undefined && relationOf(location, result) === 'same') return false
+    if (here !== undefined && compareFileContents(location, result) === 'same') return false
     const isText = (stats: typeof own): boolean =>
       stats?.isFile() === true && stats.size <= LIMITS.writtenFileBytesMax
     if (!isText(own) || (here !== undefined && !isText(here))) return true
-    return !isHarmless(name, here && readFileSync(location, 'utf8'), readFileSync(result, 'utf8'))
+    return !isHarmlessConfigResult(name, here && readFileSync(location, 'utf8'), readFileSync(result, 'utf8'))
   }
 
   private at(path: string): ReturnType<typeof statIfExists> {

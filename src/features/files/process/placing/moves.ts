@@ -1,7 +1,7 @@
 /** Atomic file system operations for moving files. */
 
 import { linkSync, lstatSync, mkdirSync, readlinkSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
-import { bindRename, type RenameWith } from '../../../../os/native/index.ts'
+import { bindRename, type NativeRename } from '../../../../os/native/index.ts'
 import { codeOf, statIfExists } from '../disk.ts'
 
 /** The errors of a file system that does not support a call, at all or for this file. */
@@ -19,9 +19,9 @@ export interface Moves {
 }
 
 export class DiskMoves implements Moves {
-  private readonly renameWith: RenameWith
+  private readonly renameWith: NativeRename
 
-  constructor(renameWith: RenameWith = bindRename()) {
+  constructor(renameWith: NativeRename = bindRename()) {
     this.renameWith = renameWith
   }
 

@@ -2,18 +2,18 @@ import { readdirSync, rmdirSync } from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import {
-  byPath,
   type Entry,
   escapedName,
+  indexByPath,
+  isConfigOrGitFileName,
   isRepositoryName,
-  isSteeringName,
   nameOf,
   parentOf,
 } from '../../core/index.ts'
 import { codeOf } from '../disk.ts'
-import type { Home } from '../operations.ts'
+import type { DownloadSummary } from '../operations.ts'
 import { walk } from '../walk.ts'
-import { Landing } from './landing.ts'
+import { DestinationGuard } from './landing.ts'
 import { DiskMoves, type Moves } from './moves.ts'
 import { ResultPlacer } from './result-placer.ts'
 import type { SentEntry } from './versions.ts'
@@ -45,16 +45,19 @@ const REFUSED_NAME = ['EINVAL', 'EILSEQ', 'ENAMETOOLONG']
  * repeated after an interruption.
  * @throws CodedError `files.not_placed`. The files that could not be placed stay in `staging`.
  */
-export function placeHome(request: PlaceRequest, moves: Moves = new DiskMoves()): Home {
+export function placeDownloadedResults(
+  request: PlaceRequest,
+  moves: Moves = new DiskMoves(),
+): DownloadSummary {
   return new Placement(request, moves).run()
 }
 
 class Placement {
-  private readonly home: Home = { files: 0, bytes: 0, names: [], beside: [], stayed: [] }
+  private readonly home: DownloadSummary = { files: 0, bytes: 0, names: [], beside: [], stayed: [] }
   private readonly request: PlaceRequest
   private readonly moves: Moves
   private readonly placer: ResultPlacer
-  private readonly landing: Landing
+  private readonly landing: DestinationGuard
   /** Maps each result folder to its destination, which has another name if a user's file has the folder's name. */
   private readonly folders = new Map([['', '']])
   private readonly placed: { readonly name: string; readonly bytes: number }[] = []
@@ -64,14 +67,14 @@ class Placement {
   constructor(request: PlaceRequest, moves: Moves) {
     this.request = request
     this.moves = moves
-    this.landing = new Landing(request)
+    this.landing = new DestinationGuard(request)
     this.placer = new ResultPlacer(
       { ...request, isHeldBack: (result, path) => this.landing.steers(result, path) },
       moves,
     )
   }
 
-  run(): Home {
+  run(): DownloadSummary {
     const { deleted, entries, folder } = this.request
     for (const path of deleted.filter((one) => this.mayBeDeleted(one)))
       this.attempt(path, () => this.delete(path))
@@ -134,7 +137,7 @@ class Placement {
   /** Conflicts in config and git files are listed first, so that truncating a long list cannot hide them. */
   private recordBeside({ kind }: Entry, path: string, as: string): void {
     const { home } = this
-    const steers = isSteeringName(nameOf(path))
+    const steers = isConfigOrGitFileName(nameOf(path))
     const isUnseen = !this.request.sent.has(path) && this.placer.stat(path) !== undefined
     const seen = this.request.sent.get(path)
     const isOtherKind = seen !== undefined && (seen.kind === 'folder') !== (kind === 'folder')
@@ -157,7 +160,7 @@ class Placement {
   }
 
   private placeFolder(path: string, mode: number): string {
-    for (let count = isSteeringName(nameOf(path)) ? 1 : 0; ; count++) {
+    for (let count = isConfigOrGitFileName(nameOf(path)) ? 1 : 0; ; count++) {
       const as = count === 0 ? path : this.placer.besideName(path, count)
       if (this.placer.stat(as) === undefined) this.makeFolder(as, mode)
       if (this.landing.enters(as)) return as
@@ -174,7 +177,7 @@ class Placement {
   }
 
   private delete(path: string): void {
-    if (!this.request.deletes || isSteeringName(nameOf(path)) || !this.placer.delete(path)) {
+    if (!this.request.deletes || isConfigOrGitFileName(nameOf(path)) || !this.placer.delete(path)) {
       if (this.placer.stat(path)?.isDirectory() === false) this.home.stayed.push(path)
     } else this.removeEmpty(this.request.sent.get(path)?.kind === 'folder' ? path : posix.dirname(path))
   }
@@ -191,7 +194,7 @@ class Placement {
 
   private removeEmpty(path: string): void {
     const folder = this.placer.at(path)
-    this.results ??= byPath(this.request.entries)
+    this.results ??= indexByPath(this.request.entries)
     if (this.results.get(path)?.kind === 'folder') return
     if (path === '.' || this.placer.stat(path)?.isDirectory() !== true || readdirSync(folder).length > 0)
       return

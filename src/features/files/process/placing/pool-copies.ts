@@ -4,12 +4,12 @@
  */
 
 import { LIMITS } from '../../../../base/index.ts'
-import { byPath, decodeManifest, type Entry, foldersAbove, isSameEntry } from '../../core/index.ts'
+import { decodeManifest, type Entry, foldersAbove, indexByPath, isSameEntry } from '../../core/index.ts'
 import type { KeptTree } from '../kept-trees.ts'
 import type { ResultLog } from '../store/result-log.ts'
 
 /** By path, with `undefined` for a deleted one. */
-export type Delivered = ReadonlyMap<string, Entry | undefined>
+export type DeliveredEntries = ReadonlyMap<string, Entry | undefined>
 
 export class PoolCopies {
   private readonly log: ResultLog
@@ -20,7 +20,7 @@ export class PoolCopies {
   }
 
   /** @param since the newest revision before the pool began. */
-  deliveredBy(copy: string, folder: string, since: number): Delivered {
+  deliveredBy(copy: string, folder: string, since: number): DeliveredEntries {
     const { cached } = this
     const known = cached.get(copy) ?? { read: since, delivered: new Map() }
     cached.delete(copy)
@@ -38,8 +38,8 @@ export class PoolCopies {
 
 type Changes = Pick<KeptTree, 'entries' | 'deleted'>
 
-export function withoutDelivered({ entries, deleted }: Changes, delivered: Delivered): Changes {
-  const offered = byPath(entries)
+export function withoutDelivered({ entries, deleted }: Changes, delivered: DeliveredEntries): Changes {
+  const offered = indexByPath(entries)
   const gone = [
     ...deleted.filter((path) => !delivered.has(path) || delivered.get(path)?.kind === 'folder'),
     ...[...delivered.values()].flatMap((one) =>

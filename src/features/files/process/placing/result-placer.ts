@@ -20,7 +20,7 @@ import { statIfExists } from '../disk.ts'
 import { modeFor } from '../transfer/file-placer.ts'
 import { isPrivate } from '../walk.ts'
 import type { Moves } from './moves.ts'
-import { isAsSent, isUntouched, relationOf, type SentEntry } from './versions.ts'
+import { compareFileContents, isAsSent, isUntouched, type SentEntry } from './versions.ts'
 
 interface Init {
   readonly folder: string
@@ -121,7 +121,7 @@ export class ResultPlacer {
       const placing = decidePlacing(
         here && {
           isAsSent: () => this.isAsSent(path),
-          relation: () => relationOf(this.at(path), result),
+          relation: () => compareFileContents(this.at(path), result),
           mayHaveGrown: this.mayHaveGrown(path, here),
         },
       )
@@ -145,7 +145,7 @@ export class ResultPlacer {
     for (let count = 1; ; count++) {
       const as = this.besideName(path, count)
       if (this.name(result, as)) return as
-      if (relationOf(this.at(as), result) !== 'same') continue
+      if (compareFileContents(this.at(as), result) !== 'same') continue
       this.moves.remove(result)
       return as
     }
@@ -183,7 +183,7 @@ export class ResultPlacer {
   /** Whether a displaced local file can be deleted: it is unchanged since the upload, or contained in its replacement. */
   private mayGo(moved: string, path: string): boolean {
     if (this.isAsSent(path, moved)) return true
-    const relation = this.stat(path) && relationOf(moved, this.at(path))
+    const relation = this.stat(path) && compareFileContents(moved, this.at(path))
     return (
       relation === 'same' || (relation === 'beginning_of_result' && this.mayHaveGrown(path, lstatSync(moved)))
     )

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { closeSync, lstatSync, openSync, readFileSync, readlinkSync, readSync, type Stats } from 'node:fs'
 import { LIMITS, MiB } from '../../../../base/index.ts'
-import type { Entry, Relation } from '../../core/index.ts'
+import type { ContentRelation, Entry } from '../../core/index.ts'
 import { mergeAppended } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import { sha256 } from '../transfer/blocks.ts'
@@ -28,7 +28,7 @@ export function isAsSent(
 }
 
 /** How the version at `here` relates to the result at `result`. */
-export function relationOf(here: string, result: string): Relation {
+export function compareFileContents(here: string, result: string): ContentRelation {
   const [own, other] = [lstatSync(here), lstatSync(result)]
   if (own.isFile() && other.isFile())
     return own.ino === other.ino && own.dev === other.dev ? 'same' : relate(here, result)
@@ -45,7 +45,7 @@ export const isUntouched = (before: Stats, statAtMs: number, now: Stats): boolea
 
 const PIECE_BYTES = MiB
 
-function relate(here: string, result: string): Relation {
+function relate(here: string, result: string): ContentRelation {
   const [left, right] = [piecesOf(here), piecesOf(result)]
   try {
     for (;;) {

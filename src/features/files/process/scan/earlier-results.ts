@@ -8,12 +8,12 @@ import {
   type Entry,
   type FileEntry,
   foldersAbove,
-  isAmong,
+  isInIdRanges,
   type LeftOutReason,
   smallestWithin,
 } from '../../core/index.ts'
-import { asPlaced, isStillResult, type Results } from '../store/placed-results.ts'
-import type { LeftOut } from './left-out.ts'
+import { isStillResult, type PlacedResultsByPath, withOriginStamps } from '../store/placed-results.ts'
+import type { LeftOutPath } from './left-out.ts'
 
 /** An inclusive range of task ids: first and last. */
 type TaskRange = readonly number[]
@@ -28,13 +28,13 @@ interface Candidate {
 }
 
 export class EarlierResults {
-  private readonly results: Results
+  private readonly results: PlacedResultsByPath
   private readonly needed: readonly TaskRange[]
   private readonly candidates: Candidate[] = []
   private above: ReadonlySet<string> | undefined
 
   /** @param needed the tasks whose results are uploaded whatever their size. */
-  constructor(results: Results, needed: readonly TaskRange[]) {
+  constructor(results: PlacedResultsByPath, needed: readonly TaskRange[]) {
     this.results = results
     this.needed = needed
   }
@@ -53,17 +53,17 @@ export class EarlierResults {
   take(path: string, root: string, { by }: LeftOutReason, stats: Stats): boolean {
     const result = this.results.get(path)
     if (result === undefined || !isStillResult(result, stats)) return false
-    if (stats.isFile() && !isAmong(result.task, this.needed))
+    if (stats.isFile() && !isInIdRanges(result.task, this.needed))
       this.candidates.push({ size: stats.size, path, root, by, node: result.node })
     return true
   }
 
   settled(entry: FileEntry): FileEntry {
-    return asPlaced(entry, this.results.get(entry.path))
+    return withOriginStamps(entry, this.results.get(entry.path))
   }
 
   /** Marks as optional the results that are not uploaded to a machine that lacks them, and summarises them for the user. */
-  chooseOptional(all: Entry[]): { entries: Entry[]; optional: LeftOut[] } {
+  chooseOptional(all: Entry[]): { entries: Entry[]; optional: LeftOutPath[] } {
     const allowed = this.candidates.filter(({ by }) => by?.endsWith('.populiignore') !== true)
     const uploaded = smallestWithin(allowed, LIMITS.resultsUploadedBytesMax)
     const others = this.candidates.filter((one) => !uploaded.has(one))
@@ -75,7 +75,7 @@ export class EarlierResults {
     )
     const optional = Array.from(
       Map.groupBy(others, ({ root }) => root),
-      ([path, group]): LeftOut => ({
+      ([path, group]): LeftOutPath => ({
         path,
         because: 'ignored',
         by: group[0]?.by,

@@ -15,7 +15,7 @@ export interface GitView {
 }
 
 /** If git is missing or refuses the repository, only the default path of the global ignore file is returned. */
-export async function gitViewOf(
+export async function readGitView(
   folder: string,
 ): Promise<{ view: GitView; state: Promise<GitState | undefined> }> {
   const isRepository = statIfExists(folder) !== undefined && repositoryOf(realpathSync(folder)) !== undefined

@@ -2,13 +2,13 @@ import { lstatSync, readdirSync } from 'node:fs'
 import { LIMITS } from '../../../../base/index.ts'
 import type { ScanSummary } from '../operations.ts'
 
-export type LeftOut = ScanSummary['leftOut'][number]
+export type LeftOutPath = ScanSummary['leftOut'][number]
 
 /** Above this number, the paths that are excluded for the same reason are reported as one. */
 const LISTED_SINGLY_MAX = 3
 
 interface Group {
-  readonly told: Omit<LeftOut, 'bytes'>
+  readonly told: Omit<LeftOutPath, 'bytes'>
   readonly paths: string[]
   count: number
 }
@@ -18,7 +18,7 @@ export class LeftOutTally {
   private readonly groups = new Map<string, Group>()
 
   /** `told.path` is the pattern shown for all paths that are excluded for the same reason. */
-  add(path: string, told: Omit<LeftOut, 'bytes'>): void {
+  add(path: string, told: Omit<LeftOutPath, 'bytes'>): void {
     const key = `${told.because} ${told.by ?? ''} ${told.path}`
     const group = this.groups.get(key) ?? { told, paths: [], count: 0 }
     this.groups.set(key, group)
@@ -26,7 +26,7 @@ export class LeftOutTally {
     if (group.paths.length < LIMITS.leftOutScansMax) group.paths.push(path)
   }
 
-  list(folder: string): LeftOut[] {
+  list(folder: string): LeftOutPath[] {
     let statsLeft: number = LIMITS.leftOutScansTotalMax
     return [...this.groups.values()].flatMap(({ told, paths, count }) => {
       const isTogether = count > LISTED_SINGLY_MAX

@@ -2,6 +2,7 @@ import { type Dirent, lstatSync, readdirSync, readlinkSync, realpathSync, statSy
 import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import {
+  buildUnignoreLine,
   CACHE_TAG,
   type Entry,
   FolderRules,
@@ -11,19 +12,18 @@ import {
   isRepositoryName,
   type LeftOutReason,
   largestFolder,
-  lineFor,
-  MACHINE,
+  MACHINE_SPECIFIC_REASON,
   NODE_FILES,
   nameOf,
   OWN_FOLDER,
   parentOf,
 } from '../../core/index.ts'
-import { inFolder, readError, statIfExists } from '../disk.ts'
+import { readError, statIfExists, withWorkingDirectory } from '../disk.ts'
 import { fileEntry, folderEntry, portableTarget, walk } from '../walk.ts'
 import { EarlierResults } from './earlier-results.ts'
 import type { GitView } from './git-view.ts'
 import { ignoreFilesAbove, ignoreFilesIn } from './ignore-files.ts'
-import { type LeftOut, LeftOutTally } from './left-out.ts'
+import { type LeftOutPath, LeftOutTally } from './left-out.ts'
 
 interface ScanOptions {
   /** Like `also`, for paths that need not exist. */
@@ -45,7 +45,7 @@ export function scanFolder(
   folder: string,
   also: readonly string[],
   options: ScanOptions = {},
-): { entries: Entry[]; leftOut: LeftOut[] } {
+): { entries: Entry[]; leftOut: LeftOutPath[] } {
   const { alsoIfThere = [], git, results = new EarlierResults(new Map(), []) } = options
   const walk = new FolderScan(folder, { ...options, results })
   const lines = [
@@ -55,7 +55,7 @@ export function scanFolder(
   const { levels, names } = ignoreFilesAbove(realpathSync(folder), git?.globalIgnoreFile)
   try {
     const rules = FolderRules.of(levels, names, new IgnoreFile('--with', lines.join('\n')))
-    inFolder(folder, () => walk.list('', walk.namesIn(''), rules))
+    withWorkingDirectory(folder, () => walk.list('', walk.namesIn(''), rules))
   } catch (cause) {
     if (!(cause instanceof Error && 'path' in cause)) throw cause
     throw readError(cause, String(cause.path))
@@ -69,9 +69,9 @@ function askedLine(folder: string, named: string, mustExist: boolean): string {
   const path = posix.relative(folder, posix.resolve(folder, named))
   const isInside = path !== '..' && !path.startsWith('../')
   if (path === '') return '!/*'
-  if (isInside && statIfExists(`${folder}/${path}`) !== undefined) return lineFor(path)
+  if (isInside && statIfExists(`${folder}/${path}`) !== undefined) return buildUnignoreLine(path)
   if (isInside && /[*?[]/.test(named)) return `!${named}`
-  if (isInside && !mustExist) return lineFor(path)
+  if (isInside && !mustExist) return buildUnignoreLine(path)
   throw new CodedError('files.no_such_path', { path: named, folder })
 }
 
@@ -150,7 +150,9 @@ class FolderScan {
     else
       this.leave(
         path,
-        isFolder && statIfExists(`${path}/${CACHE_TAG}`) && !isKept && reason !== MACHINE ? CACHE : reason,
+        isFolder && statIfExists(`${path}/${CACHE_TAG}`) && !isKept && reason !== MACHINE_SPECIFIC_REASON
+          ? CACHE
+          : reason,
       )
   }
 
@@ -182,7 +184,7 @@ class FolderScan {
     if (isNodeFolder(inside) || isEnvironment(inside)) {
       if (isAsked && isEnvironment(inside)) throw new CodedError('files.of_this_machine', { path })
       if (isAsked) throw notWith(path, 'it is the data directory of a node')
-      return this.leave(path, MACHINE)
+      return this.leave(path, MACHINE_SPECIFIC_REASON)
     }
     if (inside.includes(CACHE_TAG) && !isAsked) return this.leave(path, CACHE)
     this.add(folderEntry(statSync(path), path))
@@ -248,7 +250,7 @@ const notWith = (path: string, why: string): CodedError => new CodedError('files
 const siblingsOf = (path: string): string => posix.join(parentOf(path), '*')
 
 /** Builds the pattern under which paths with the same exclusion reason are reported, in a form that `--with` accepts. */
-function told(path: string, { because, by, pattern }: LeftOutReason): Omit<LeftOut, 'bytes'> {
+function told(path: string, { because, by, pattern }: LeftOutReason): Omit<LeftOutPath, 'bytes'> {
   if (pattern === undefined)
     return { path: because === 'ignored' ? '*.from-*' : nameOf(path), because, ...(by && { by }) }
   const folder = by?.startsWith('../') ? '' : parentOf(by?.replace('.git/info/', '') ?? '')

@@ -13,13 +13,13 @@ import {
 import { join } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
 import { filesOpenForWriting, type OpenFiles } from '../../../../os/index.ts'
-import { type Entry, judgeCheckpoints, linkStaysInside, selected } from '../../core/index.ts'
-import { folderNameOf, removeTree, statIfExists, textOf, tryRead } from '../disk.ts'
+import { classifyCheckpointFiles, type Entry, filterEntries, linkStaysInside } from '../../core/index.ts'
+import { folderNameOf, readNonEmptyText, removeTree, statIfExists, tryRead } from '../disk.ts'
 import type { Request } from '../operations.ts'
 import { copyTree } from '../transfer/copy.ts'
 import { pathTree } from '../transfer/path-tree.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
-import type { Running, Told } from '../transfer/transfer.ts'
+import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import { walk } from '../walk.ts'
 
 interface Made {
@@ -34,7 +34,7 @@ interface Made {
 }
 
 /** On the worker: the tree of complete checkpoints, with paths relative to the checkpoint folder. */
-export function completeTree({ folder, entries: all, deleted, below, nowMs, open }: Made): ServedTree {
+export function buildCheckpointTree({ folder, entries: all, deleted, below, nowMs, open }: Made): ServedTree {
   const isInside = (path: string): boolean => path.startsWith(`${below}/`)
   const inside = (path: string): string => path.slice(below.length + 1)
   const entries = all
@@ -42,7 +42,7 @@ export function completeTree({ folder, entries: all, deleted, below, nowMs, open
     .map((entry) => ({ ...entry, path: inside(entry.path) }))
   const root = join(folder, below)
   const files = entries.filter((entry) => entry.kind === 'file')
-  const { complete, writing } = judgeCheckpoints(
+  const { complete, writing } = classifyCheckpointFiles(
     files.map(({ path, mtimeMs }) => ({
       path,
       idleMs: nowMs - mtimeMs,
@@ -61,7 +61,7 @@ export function completeTree({ folder, entries: all, deleted, below, nowMs, open
   return new ServedTree({
     folder: root,
     within: folder,
-    entries: selected(entries, isServed),
+    entries: filterEntries(entries, isServed),
     deleted: deleted.filter(isInside).map(inside),
     about: { withheld, writing },
   })
@@ -78,7 +78,10 @@ export class Checkpoints {
   }
 
   /** @returns the newest file that has arrived. */
-  async sync({ task, from }: Request<'syncCheckpoints'>, running: Running): Promise<string | null> {
+  async sync(
+    { task, from }: Request<'syncCheckpoints'>,
+    running: FilesOperationContext,
+  ): Promise<string | null> {
     const folder = this.folderOf(task)
     const to = join(folder, 'complete')
     const { changed, told } = await copyTree({ from, to, records: folder, makesParents: true }, running)
@@ -87,7 +90,7 @@ export class Checkpoints {
     return newestFirst[0]?.path ?? null
   }
 
-  private followDeletions(task: string, { placed, deleted, about }: Told): void {
+  private followDeletions(task: string, { placed, deleted, about }: SourceTreeInfo): void {
     const folder = join(this.folderOf(task), 'complete')
     const { withheld = [], writing = [] } = about ?? {}
     const there = new Set([...placed.entries.map(({ path }) => path), ...withheld])
@@ -104,11 +107,11 @@ export class Checkpoints {
     for (const { kind, path } of kept.toReversed())
       if (kind === 'folder' && readdirSync(join(folder, path)).length === 0) rmdirSync(join(folder, path))
     const [file, text] = [join(this.folderOf(task), 'deleted'), deleted.filter(isDue).join('\0')]
-    if ((textOf(file) ?? '') !== text) writeFileSync(file, text)
+    if ((readNonEmptyText(file) ?? '') !== text) writeFileSync(file, text)
   }
 
   /** For a worker of version 0.2, which serves each entry of the checkpoint folder separately. */
-  async keep({ task, name, from }: Request<'keepCheckpoint'>, running: Running): Promise<null> {
+  async keep({ task, name, from }: Request<'keepCheckpoint'>, running: FilesOperationContext): Promise<null> {
     const [complete, coming, old] = ['complete', 'coming', 'old'].map((state) =>
       join(this.folderOf(task), state),
     )
@@ -122,7 +125,10 @@ export class Checkpoints {
 
   /** The checkpoints to serve to the next attempt. @throws CodedError `files.forgotten` when there are none. */
   tree(task: string): ServedTree {
-    return pathTree(this.completeOf(task), textOf(join(this.folderOf(task), 'deleted'))?.split('\0'))
+    return pathTree(
+      this.completeOf(task),
+      readNonEmptyText(join(this.folderOf(task), 'deleted'))?.split('\0'),
+    )
   }
 
   /** @throws CodedError `files.forgotten` when there is none. */
@@ -151,7 +157,7 @@ interface Settled {
 }
 
 /** @returns the entries that have not changed for a while and are not open for writing. Each entry is judged independently. */
-export function settledIn(folder: string, nowMs: number): readonly Settled[] {
+export function listSettledCheckpoints(folder: string, nowMs: number): readonly Settled[] {
   // The program may not have created the folder yet.
   const names = tryRead(() => readdirSync(folder)) ?? []
   const found = names.slice(0, LIMITS.checkpointsMax).flatMap((name) => {

@@ -10,11 +10,11 @@ import { basename, dirname } from 'node:path'
 import { MiB } from '../../../../base/index.ts'
 import type { FileEntry } from '../../core/index.ts'
 import { codeOf, namesIn, statIfExists } from '../disk.ts'
-import { relationOf } from '../placing/versions.ts'
+import { compareFileContents } from '../placing/versions.ts'
 import { hashedName } from '../transfer/blocks.ts'
 
 /** Synthetic inode numbers start here, above all real ones. They identify content whose real stamps would be ambiguous. */
-export const INVENTED_INODE = 2 ** 52
+export const SYNTHETIC_INODE_BASE = 2 ** 52
 const PATH_CHARS = 16
 
 export class ContentStore {
@@ -65,13 +65,13 @@ export class ContentStore {
     isUnchanged: () => boolean,
     onlyClones = false,
   ): Promise<FileEntry | undefined> {
-    const ino = INVENTED_INODE + randomInt(2 ** 47)
+    const ino = SYNTHETIC_INODE_BASE + randomInt(2 ** 47)
     const part = `${this.root}/part-${ino}`
     const mode = onlyClones ? constants.COPYFILE_FICLONE_FORCE : constants.COPYFILE_FICLONE
     try {
       const like = this.findSimilar(entry)
       const mayBeEqual = like !== undefined && !onlyClones && statIfExists(like)?.size === entry.size
-      if (mayBeEqual && relationOf(like, from) === 'same') linkOrCopy(like, part)
+      if (mayBeEqual && compareFileContents(like, from) === 'same') linkOrCopy(like, part)
       else if (entry.size < MiB) copyFileSync(from, part, mode)
       else await copyFile(from, part, mode)
       const stored =

@@ -16,7 +16,7 @@ import type { Request } from '../operations.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import { Staging } from '../transfer/staging.ts'
-import { type Running, Transfer } from '../transfer/transfer.ts'
+import { type FilesOperationContext, Transfer } from '../transfer/transfer.ts'
 import { malformed, resultSchema } from '../transfer/wire.ts'
 import { fileEntry, sizeOf } from '../walk.ts'
 import { linkOrCopy } from './content-store.ts'
@@ -26,7 +26,7 @@ import type { Store } from './store.ts'
 export async function receiveSnapshot(
   store: Store,
   { task, copy, name, from, wanted }: Request<'receiveSnapshot'>,
-  running: Running,
+  running: FilesOperationContext,
 ): Promise<{ folder: string }> {
   const { content, log } = store
   const folder = join(store.keptFolder(copy), requireName(name))
@@ -75,7 +75,7 @@ export async function receiveSnapshot(
 }
 
 /** The next result for the owner, or an empty tree. @param after the id of the last result that the owner has placed. */
-export function pendingTree(store: Store, copy: string, after: string | undefined): ServedTree {
+export function nextPendingResultTree(store: Store, copy: string, after: string | undefined): ServedTree {
   const [name] = namesIn(store.keptFolder(copy))
   if (name === undefined) throw new CodedError('files.forgotten', { id: copy })
   const folder = join(store.keptFolder(copy), name)

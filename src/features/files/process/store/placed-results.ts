@@ -19,7 +19,7 @@ interface PlacedResult {
   /** It was placed after the newest snapshot of its folder. */
   readonly isNew?: boolean
 }
-export type Results = ReadonlyMap<string, PlacedResult>
+export type PlacedResultsByPath = ReadonlyMap<string, PlacedResult>
 
 /** Stands for a file that a command has deleted. */
 const DELETED: Stamps = { ...NO_STAMPS, ino: -1 }
@@ -39,7 +39,7 @@ export class PlacedResults {
   }
 
   /** The results placed in a folder; some may have been changed or deleted since. @param paths limits the lookup to these paths. */
-  of(folder: string, paths?: readonly string[]): Results {
+  of(folder: string, paths?: readonly string[]): PlacedResultsByPath {
     const record = join(this.older, hashedName(folder))
     if (existsSync(record)) {
       this.write(folder, [...readPlacedRecord(record)], 'IGNORE')
@@ -88,7 +88,7 @@ export class PlacedResults {
 }
 
 /** Gives an unchanged result the stamps by which its worker and the store know it. It is never fresh: any edit would change its stamps. */
-export function asPlaced(entry: FileEntry, result: PlacedResult | undefined): FileEntry {
+export function withOriginStamps(entry: FileEntry, result: PlacedResult | undefined): FileEntry {
   if (result === undefined || !haveSameStamps(result.local, entry)) return entry
   return {
     ...entry,

@@ -2,8 +2,8 @@
 import type { SQLInputValue } from 'node:sqlite'
 import { z } from 'zod'
 import { bytesSchema, decode, encode, LIMITS } from '../../../../base/index.ts'
-import { byPath, decodeManifest } from '../../core/index.ts'
-import { homeSchema } from '../operations.ts'
+import { decodeManifest, indexByPath } from '../../core/index.ts'
+import { downloadSummarySchema } from '../operations.ts'
 import type { SentEntry } from '../placing/versions.ts'
 import { resultSchema } from '../transfer/wire.ts'
 import type { Database } from './database.ts'
@@ -11,7 +11,7 @@ import type { Database } from './database.ts'
 const bodySchema = resultSchema.extend({
   manifest: bytesSchema,
   deleted: z.array(z.string()),
-  home: homeSchema,
+  home: downloadSummarySchema,
 })
 export type ResultFacts = z.infer<typeof resultSchema>
 export type LoggedResult = z.infer<typeof bodySchema> & { readonly revision: number }
@@ -93,7 +93,7 @@ export class ResultLog {
 }
 
 /** The versions that the command has seen, by their paths. */
-export function seenBy({ seen, hashes }: ResultFacts): Map<string, SentEntry> {
+export function decodeSeenVersions({ seen, hashes }: ResultFacts): Map<string, SentEntry> {
   const known = new Map(hashes)
-  return byPath(decodeManifest(seen).map((entry) => ({ ...entry, sha256: known.get(entry.path) })))
+  return indexByPath(decodeManifest(seen).map((entry) => ({ ...entry, sha256: known.get(entry.path) })))
 }

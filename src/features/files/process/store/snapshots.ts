@@ -2,12 +2,12 @@ import { existsSync, lstatSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
 import {
-  byPath,
   describePaths,
   type Entry,
   encodeManifest,
   type FileEntry,
   haveSameStamps,
+  indexByPath,
   isFile,
   isOptional,
   isSameEntry,
@@ -17,15 +17,15 @@ import {
 import { statIfExists, tryRead } from '../disk.ts'
 import type { KeptTree } from '../kept-trees.ts'
 import type { Request, ScanRequest, ScanSummary } from '../operations.ts'
-import { mergeFiles, relationOf, type SentEntry } from '../placing/versions.ts'
+import { compareFileContents, mergeFiles, type SentEntry } from '../placing/versions.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
-import { gitViewOf } from '../scan/git-view.ts'
+import { readGitView } from '../scan/git-view.ts'
 import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { sizeOf } from '../walk.ts'
-import { isStillResult, type Results } from './placed-results.ts'
+import { isStillResult, type PlacedResultsByPath } from './placed-results.ts'
 import type { Snapshot, Store } from './store.ts'
-import { COLLISION, HIDDEN, layerOf } from './task-folder.ts'
+import { buildResultLayer, HIDDEN_EDITS_WARNING, RESULT_COLLISION_WARNING } from './task-folder.ts'
 
 /** Combining accents, and the parts of Korean and Japanese letters. */
 const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
@@ -37,7 +37,7 @@ const EDITS_NAMED_MAX = 3
 const BUILD_FILE =
   /(^|\/)(((gnu)?make|snake|rake|task|jam)file(\.[\w.-]+)?|cmakelists\.txt|meson\.build|cargo\.toml|(pom|build)\.xml|tsconfig\.json)$|\.(mk|make?|smk|ninja|pyx|csproj|c|cc|cpp|cu|f90)$/i
 
-type GitAnswer = Awaited<ReturnType<typeof gitViewOf>>
+type GitAnswer = Awaited<ReturnType<typeof readGitView>>
 
 export class Snapshots {
   private readonly store: Store
@@ -56,7 +56,7 @@ export class Snapshots {
     const last = store.isKept(folder) && (store.newest.get(hashedName(folder)) as Snapshot)
     if (last)
       return this.keep(request, { ...last, snapshot: { ...last.snapshot, order: last.snapshot.order + 0.5 } })
-    const { view, state } = known ?? (await gitViewOf(folder))
+    const { view, state } = known ?? (await readGitView(folder))
     return await store.turns.run(folder, async () => {
       const placed = store.placed.of(folder)
       const results = new EarlierResults(placed, after)
@@ -70,7 +70,7 @@ export class Snapshots {
   async edits({ task, untilUnixMs }: Request<'edits'>): Promise<string[]> {
     const { store } = this
     const { folder, entries, about, snapshot } = store.renew(task)
-    const { view } = await gitViewOf(folder)
+    const { view } = await readGitView(folder)
     return await store.turns.run(folder, async () => {
       const placed = store.placed.of(folder)
       const options = {
@@ -79,7 +79,7 @@ export class Snapshots {
         results: new EarlierResults(placed, []),
         git: view,
       }
-      const before = byPath(entries)
+      const before = indexByPath(entries)
       const edits = differences(folder, before, scanFolder(folder, [], options).entries)
         .flatMap((path) => {
           const [result, now] = [placed.get(path), statIfExists(`${folder}/${path}`)]
@@ -100,7 +100,7 @@ export class Snapshots {
   private async take(
     request: ScanRequest,
     entries: Entry[],
-    placed: Results,
+    placed: PlacedResultsByPath,
     state: GitAnswer['state'],
   ): Promise<Snapshot> {
     const { store } = this
@@ -122,7 +122,7 @@ export class Snapshots {
     // An edit can conflict only with the results of earlier submissions, so it is dropped once none of them is open.
     const edits = last?.snapshot.edited.filter(([, at]) => at > (open[0]?.[1] ?? order)) ?? []
     const edited = new Map(edits.map((edit) => [edit[0], edit]))
-    const before = open.length === 0 || isSame ? undefined : byPath(last?.entries ?? [])
+    const before = open.length === 0 || isSame ? undefined : indexByPath(last?.entries ?? [])
     const differing = before === undefined ? [] : differences(folder, before, entries)
     for (const path of new Set([...differing, ...gone.filter((one) => placed.get(one)?.isNew)])) {
       if (isResult(path)) continue
@@ -164,7 +164,7 @@ export class Snapshots {
     const stored = isFile(old) && old.size <= LIMITS.mergedTextBytesMax && this.store.content.find(old)
     const here = `${folder}/${old?.path}`
     const continues = (place: string): boolean =>
-      lstatSync(here).size > resultBytes && relationOf(place, here) === 'beginning_of_result'
+      lstatSync(here).size > resultBytes && compareFileContents(place, here) === 'beginning_of_result'
     return !!stored && tryRead(() => continues(stored)) === true
   }
 
@@ -175,7 +175,7 @@ export class Snapshots {
     last: Snapshot | undefined,
   ): Promise<string[]> {
     const { store } = this
-    const known = byPath(last?.entries ?? [])
+    const known = indexByPath(last?.entries ?? [])
     for (const path of last?.snapshot.live ?? []) known.delete(path)
     const isStored = (entry: FileEntry, old = known.get(entry.path)): boolean =>
       (isFile(old) && !old.isOptional && haveSameStamps(old, entry)) ||
@@ -226,7 +226,7 @@ export class Snapshots {
     const whole = new LayeredFolder(tree.entries, { ...snapshot, task })
     const seen = new Map<string, SentEntry | undefined>()
     for (const result of results.filter((one) => one.isLayer && one.revision <= snapshot.since)) {
-      const layer = layerOf(store, result, tree)
+      const layer = buildResultLayer(store, result, tree)
       named.add(layer)
       for (const { path } of layer.entries) seen.set(path, layer.seen.get(path))
     }
@@ -241,8 +241,8 @@ export class Snapshots {
     const own = { ...tree, entries: whole.entries(), snapshot: { ...snapshot, pinned } }
     const kept = store.sent.keep(task, own, whole.revision === 0 ? tree.manifest : undefined)
     return summarize(kept, request, {
-      [HIDDEN]: differing,
-      [COLLISION]: [...named.collisions],
+      [HIDDEN_EDITS_WARNING]: differing,
+      [RESULT_COLLISION_WARNING]: [...named.collisions],
       'the task gets the folder as it is, because this machine has no list of the results of': followsEdits
         ? []
         : delivered.filter((id) => !results.some((one) => id === one.task || id === one.submission)),
@@ -254,7 +254,9 @@ export class Snapshots {
     if (!isFile(here) || !isFile(result)) return false
     const [own, other] = [this.store.content.find(here), this.store.content.find(result)]
     if (own === undefined || other === undefined) return false
-    return relationOf(own, other) === 'same' || mergeFiles(own, other, seen, true)?.length === here.size
+    return (
+      compareFileContents(own, other) === 'same' || mergeFiles(own, other, seen, true)?.length === here.size
+    )
   }
 }
 

@@ -16,19 +16,19 @@ import {
   type Entry,
   type FileEntry,
   haveSameStamps,
-  isAmong,
   isAtOrBelow,
   isFile,
+  isInIdRanges,
   usableBytes,
 } from '../../core/index.ts'
-import { diskOf, folderNameOf, namesIn, statIfExists, tryRead } from '../disk.ts'
+import { folderNameOf, namesIn, readDiskSpace, statIfExists, tryRead } from '../disk.ts'
 import { type KeptTree, KeptTrees } from '../kept-trees.ts'
 import { unpackSnapshot } from '../migrations/packs.ts'
-import { Turns } from '../turns.ts'
+import { KeyedSerialQueue } from '../turns.ts'
 import { fileEntry, sizeOf } from '../walk.ts'
 import { ContentStore } from './content-store.ts'
 import { Database } from './database.ts'
-import { asPlaced, PlacedResults } from './placed-results.ts'
+import { PlacedResults, withOriginStamps } from './placed-results.ts'
 import { type LoggedResult, ResultLog } from './result-log.ts'
 
 export type Snapshot = KeptTree & { readonly snapshot: NonNullable<KeptTree['snapshot']> }
@@ -41,7 +41,7 @@ export class Store {
   readonly sent: KeptTrees
   readonly newest: KeptTrees
   /** Serialises work per folder, so that no results are placed during a snapshot. */
-  readonly turns = new Turns()
+  readonly turns = new KeyedSerialQueue()
   /** Entries whose content is being stored. No manifest on disk refers to them yet, so this set protects them from eviction. */
   private readonly held = new Set<readonly Entry[]>()
   /** Counts the clean-ups that have deleted content. */
@@ -92,7 +92,7 @@ export class Store {
   current(folder: string, path: string): { local: FileEntry; listed: FileEntry } | undefined {
     const stats = statIfExists(`${folder}/${path}`)
     const local = stats?.isFile() === true ? fileEntry(stats, path, Date.now()) : undefined
-    return local && { local, listed: asPlaced(local, this.placed.of(folder, [path]).get(path)) }
+    return local && { local, listed: withOriginStamps(local, this.placed.of(folder, [path]).get(path)) }
   }
 
   /** @returns the version's path in the store, or else its entry in the user's folder if it is unchanged there. */
@@ -110,7 +110,8 @@ export class Store {
   /** Makes space for new content. @returns how many of the bytes fit. */
   reserve(bytes: number): number {
     mkdirSync(this.content.root, { recursive: true, mode: 0o700 })
-    const isSmall = bytes <= Math.min(LIMITS.folderSnapshotFileBytesMax, usableBytes(diskOf(this.root)) / 2)
+    const isSmall =
+      bytes <= Math.min(LIMITS.folderSnapshotFileBytesMax, usableBytes(readDiskSpace(this.root)) / 2)
     if (!isSmall && (this.usedBytes === undefined || bytes > this.spaceLeft())) this.evict(bytes)
     const granted = isSmall ? bytes : Math.max(0, Math.min(bytes, this.spaceLeft()))
     if (this.usedBytes !== undefined) this.usedBytes += granted
@@ -141,7 +142,7 @@ export class Store {
   }
 
   private spaceLeft(): number {
-    const [disk, used] = [diskOf(this.root), this.usedBytes ?? 0]
+    const [disk, used] = [readDiskSpace(this.root), this.usedBytes ?? 0]
     return Math.min(disk.totalBytes * LIMITS.storeDiskShare, (usableBytes(disk) + used) / 2) - used
   }
 
@@ -160,7 +161,7 @@ export class Store {
       add(tree.entries)
       for (const { manifest, task: maker } of this.log.since(tree.folder, tree.snapshot.since)) {
         // Other large results are read from the user's folder, so that a long sweep does not fill the disk twice.
-        const needsAll = this.isKept(tree.folder) || isAmong(maker, tree.snapshot.after)
+        const needsAll = this.isKept(tree.folder) || isInIdRanges(maker, tree.snapshot.after)
         add(
           decodeManifest(manifest).filter(
             (one) => needsAll || sizeOf([one]).bytes <= LIMITS.mergedTextBytesMax,

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, LIMITS, MiB } from '../../../../base/index.ts'
 import {
-  byPath,
+  buildUnignoreLine,
   decodeManifest,
   describePaths,
   type Entry,
@@ -13,34 +13,34 @@ import {
   FolderRules,
   foldersAbove,
   IgnoreFile,
+  indexByPath,
   inWalkOrder,
-  isAmong,
   isAtOrBelow,
   isFile,
+  isInIdRanges,
   isOptional,
   isRepositoryName,
   isSameEntry,
   LayeredFolder,
-  lineFor,
   nameOf,
   OWN_FOLDER,
   parentOf,
 } from '../../core/index.ts'
-import { textOf } from '../disk.ts'
-import { mergeFiles, relationOf, type SentEntry, sha256Of } from '../placing/versions.ts'
+import { readNonEmptyText } from '../disk.ts'
+import { compareFileContents, mergeFiles, type SentEntry, sha256Of } from '../placing/versions.ts'
 import { sha256 } from '../transfer/blocks.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
-import type { About, Hello } from '../transfer/wire.ts'
+import type { Hello, TreeMetadata } from '../transfer/wire.ts'
 import { sizeOf } from '../walk.ts'
-import { INVENTED_INODE } from './content-store.ts'
-import { type LoggedResult, type ResultFacts, seenBy } from './result-log.ts'
+import { SYNTHETIC_INODE_BASE } from './content-store.ts'
+import { decodeSeenVersions, type LoggedResult, type ResultFacts } from './result-log.ts'
 import type { Snapshot, Store } from './store.ts'
 
-export const COLLISION =
+export const RESULT_COLLISION_WARNING =
   'commands that ran at the same time have written the same file, and this one gets only the last version'
-export const HIDDEN =
+export const HIDDEN_EDITS_WARNING =
   'the task gets the versions that the tasks in --after have made, and not those in the folder'
-export const NEWER = 'not in the snapshot of the task, and taken as it is now'
+export const NOT_IN_SNAPSHOT_WARNING = 'not in the snapshot of the task, and taken as it is now'
 /** A tree's hash ends with its revision, from this offset on, so workers of any version report the revision with their results. */
 const REVISION_AT = 52
 
@@ -76,12 +76,15 @@ class TaskFolder {
     this.round = round ?? this.round
     for (const result of results) {
       this.read = result.revision
-      const isNeeded = isAmong(result.task, tree.snapshot.after)
+      const isNeeded = isInIdRanges(result.task, tree.snapshot.after)
       if (!result.isLayer || (!isNeeded && result.order > tree.snapshot.order)) continue
-      const layer = layerOf(store, result, tree)
+      const layer = buildResultLayer(store, result, tree)
       layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
     }
-    return describePaths({ [COLLISION]: [...layers.collisions], [HIDDEN]: [...layers.hiddenEdits] })
+    return describePaths({
+      [RESULT_COLLISION_WARNING]: [...layers.collisions],
+      [HIDDEN_EDITS_WARNING]: [...layers.hiddenEdits],
+    })
   }
 
   /** @param isForKeeper a keeper gets the snapshot alone, and adds results itself. */
@@ -128,7 +131,7 @@ class TaskFolder {
    */
   seen(
     paths: readonly string[],
-    about: About | undefined,
+    about: TreeMetadata | undefined,
     own?: ReadonlyMap<string, Entry | undefined>,
   ): Pick<ResultFacts, 'seen' | 'hashes'> {
     const revision = about?.basis === undefined ? 0 : this.revisionOf(about.basis)
@@ -137,12 +140,12 @@ class TaskFolder {
       (entry) => !isOptional(entry) || (about?.basis !== undefined && !unseen.has(entry.path)),
     )
     const later = own && [...paths, ...foldersAbove(paths)].flatMap((path) => own.get(path) ?? [])
-    const all = byPath([...first, ...(later ?? [])])
+    const all = indexByPath([...first, ...(later ?? [])])
     const isInFolders = ({ path }: Entry): boolean =>
       [...foldersAbove([path])].every((one) => all.get(one)?.kind === 'folder')
     const entries = later ? inWalkOrder([...all.values()].filter(isInFolders)) : first
     const hashes = entries.filter(isFile).flatMap((entry): [string, string][] => {
-      const isWorthIt = entry.size <= LIMITS.mergedTextBytesMax || entry.ino >= INVENTED_INODE
+      const isWorthIt = entry.size <= LIMITS.mergedTextBytesMax || entry.ino >= SYNTHETIC_INODE_BASE
       const place = isWorthIt ? this.store.content.find(entry) : undefined
       const hash = place === undefined ? known.get(entry.path) : sha256Of(place)
       return hash === undefined ? [] : [[entry.path, hash]]
@@ -205,10 +208,12 @@ class TaskFolder {
     const known = this.rules.get(folder)
     if (known !== undefined) return known
     const read = (name: string, entry = this.layers.at(join(folder, name), 0)): IgnoreFile[] =>
-      isFile(entry) ? [new IgnoreFile(name, textOf(this.store.content.placeOf(entry)) ?? '')] : []
+      isFile(entry) ? [new IgnoreFile(name, readNonEmptyText(this.store.content.placeOf(entry)) ?? '')] : []
     const files = { git: read('.gitignore'), populi: read('.populiignore') }
     const above = folder === '' ? undefined : this.rulesIn(parentOf(folder))
-    const asked = this.tree.snapshot.also.map((path) => (/[*?[]/.test(path) ? `!${path}` : lineFor(path)))
+    const asked = this.tree.snapshot.also.map((path) =>
+      /[*?[]/.test(path) ? `!${path}` : buildUnignoreLine(path),
+    )
     const rules =
       above?.enter(nameOf(folder), files, above.reasonAgainst(nameOf(folder), true)) ??
       FolderRules.of([files], [], new IgnoreFile('--with', asked.join('\n')))
@@ -218,20 +223,21 @@ class TaskFolder {
 }
 
 /** Converts a logged result into a layer for this snapshot. A merged file's stamps derive from its content, so they are reproducible. */
-export function layerOf(
+export function buildResultLayer(
   { content }: Store,
   result: LoggedResult,
   { about }: Snapshot,
 ): Parameters<LayeredFolder['add']>[0] & { seen: Map<string, SentEntry> } {
-  const seen = seenBy(result)
+  const seen = decodeSeenVersions(result)
   const isTaken = (path: string): boolean =>
     !path.split('/').some((name) => isRepositoryName(name) || name === OWN_FOLDER) &&
     !about?.keep?.some((root) => isAtOrBelow(path, root))
-  const entries = byPath(decodeManifest(result.manifest).filter(({ path }) => isTaken(path)))
+  const entries = indexByPath(decodeManifest(result.manifest).filter(({ path }) => isTaken(path)))
   const hasSeen = (current: Entry): boolean => {
     const [own, other] = [current, entries.get(current.path)].map((one) => isFile(one) && content.find(one))
     return (
-      isSameEntry(current, seen.get(current.path)) || (!!own && !!other && relationOf(own, other) === 'same')
+      isSameEntry(current, seen.get(current.path)) ||
+      (!!own && !!other && compareFileContents(own, other) === 'same')
     )
   }
   const merge = (current: FileEntry, entry: FileEntry): FileEntry | undefined => {
@@ -240,7 +246,11 @@ export function layerOf(
     if (bytes === undefined) return undefined
     if (bytes.length === entry.size && current.size === sizeOf([seen.get(entry.path) ?? entry]).bytes)
       return entry
-    const merged = { ...entry, size: bytes.length, ino: INVENTED_INODE + sha256(bytes).readUIntLE(0, 6) }
+    const merged = {
+      ...entry,
+      size: bytes.length,
+      ino: SYNTHETIC_INODE_BASE + sha256(bytes).readUIntLE(0, 6),
+    }
     content.add(merged, (place) => writeFileSync(place, bytes))
     return merged
   }

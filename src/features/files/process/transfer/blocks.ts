@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import { KiB, LIMITS, MiB } from '../../../../base/index.ts'
 import type { WantedFile } from '../../core/index.ts'
-import { reading } from '../disk.ts'
+import { wrapReadErrors } from '../disk.ts'
 
 const BLOCK_BYTES_MIN = 128 * KiB
 const BLOCK_BYTES_MAX = 16 * MiB
@@ -40,7 +40,7 @@ function tagOf(block: Uint8Array, key: Uint8Array): Buffer {
 export type Tagger = (block: Uint8Array) => Buffer
 
 /** The source knows the key, and could compute 16 bytes of a receiver's block from its plain tag. So version 2 sends a hash of the tag. */
-export const taggerOf = (key: Uint8Array, version: number): Tagger =>
+export const createBlockTagger = (key: Uint8Array, version: number): Tagger =>
   version === 1 ? (block) => tagOf(block, key) : (block) => sha256(tagOf(block, key)).subarray(0, TAG_BYTES)
 
 /** Content is compared in steps, so that new content is received meanwhile. */
@@ -65,12 +65,12 @@ export async function sendTags(
   for (const file of files) {
     const { path, size } = file.entry
     const buffer = Buffer.allocUnsafe(Math.min(blockBytes(size), size))
-    const descriptor = reading(path, () => openSync(file.basis ?? `${folder}/${path}`, 'r'))
+    const descriptor = wrapReadErrors(path, () => openSync(file.basis ?? `${folder}/${path}`, 'r'))
     try {
       let tags: Buffer[] = []
       const blocks = comparableBlocks(file)
       for (let block = 0, read = 0; block < blocks && !socket.destroyed; block++) {
-        const bytes = reading(path, () =>
+        const bytes = wrapReadErrors(path, () =>
           readSync(descriptor, buffer, 0, buffer.length, block * buffer.length),
         )
         tags.push(tagOf(buffer.subarray(0, bytes)))

@@ -54,7 +54,7 @@ export class IncomingContent {
 
   private async begin(): Promise<void> {
     const { kind, length } = await this.reader.header()
-    if (kind === KIND.failed) throw await failureOf(this.reader, length)
+    if (kind === KIND.failed) throw await readTransferError(this.reader, length)
     if (kind !== KIND.end && (kind < KIND.data || kind > KIND.same || length === 0))
       throw malformed(`message ${kind} among the content`)
     this.kind = kind
@@ -63,7 +63,7 @@ export class IncomingContent {
 }
 
 /** The error that the source reports. */
-export async function failureOf(reader: ByteReader, length: number): Promise<CodedError> {
+export async function readTransferError(reader: ByteReader, length: number): Promise<CodedError> {
   const shape = decode(failedSchema, await reader.payload(length, 64 * KiB), 'error of a transfer')
   return CodedError.fromShape(shape)
 }

@@ -21,26 +21,26 @@ import {
   isUnchanged,
   type WantedFile,
 } from '../../core/index.ts'
-import { statIfExists, textOf, writeError } from '../disk.ts'
-import type { Copied, CopyRequest } from '../operations.ts'
+import { readNonEmptyText, statIfExists, writeError } from '../disk.ts'
+import type { CopyRequest, CopySummary } from '../operations.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { hashedName } from './blocks.ts'
 import { modeFor } from './file-placer.ts'
 import { PlacedTree } from './placed.ts'
 import { applyChanges } from './pull.ts'
 import { Staging } from './staging.ts'
-import { type Running, type Told, Transfer } from './transfer.ts'
+import { type FilesOperationContext, type SourceTreeInfo, Transfer } from './transfer.ts'
 import { malformed } from './wire.ts'
 
 interface CopyOrder extends CopyRequest {
   /** A folder for the record that lets the next copy skip unchanged files without reading them. */
   readonly records?: string
   readonly makesParents?: boolean
-  readonly merge?: Merge
+  readonly merge?: CopyMergeHooks
 }
 
 /** Hooks for copying into a target that has local changes. */
-export interface Merge {
+export interface CopyMergeHooks {
   begin(entries: readonly Entry[]): void
   /** Whether the target stays as it is at this path. */
   leaves(entry: Entry, here: Stats | undefined): boolean
@@ -55,8 +55,8 @@ export interface Merge {
  */
 export async function copyTree(
   order: CopyOrder,
-  running: Running,
-): Promise<{ copied: Copied; changed: FileEntry[]; told: Told }> {
+  running: FilesOperationContext,
+): Promise<{ copied: CopySummary; changed: FileEntry[]; told: SourceTreeInfo }> {
   const { from, to, records, source = '' } = order
   const old = records === undefined ? undefined : PlacedTree.read(join(records, 'placed'))
   using transfer = await Transfer.open(from, old, running)
@@ -96,7 +96,7 @@ function requireEarlierCopy({ to, records, source }: CopyOrder, entries: readonl
   }
   const hasOwnName = (): boolean =>
     statIfExists(join(to, basename(to))) !== undefined && !entries.some(({ path }) => path === basename(to))
-  const earlier = records === undefined ? undefined : textOf(join(records, 'source'))
+  const earlier = records === undefined ? undefined : readNonEmptyText(join(records, 'source'))
   if (earlier === undefined ? !hasOwnName() && entries.some(isCopied) : earlier === source) return
   throw new CodedError('files.ambiguous_target', { path: to, parent: dirname(to) })
 }
@@ -110,9 +110,14 @@ class Copy {
   private readonly placed: PlacedTree
   private readonly isNew: boolean
 
-  private readonly merge: Merge | undefined
+  private readonly merge: CopyMergeHooks | undefined
 
-  constructor(transfer: Transfer, to: string, old: PlacedTree | undefined, merge: Merge | undefined) {
+  constructor(
+    transfer: Transfer,
+    to: string,
+    old: PlacedTree | undefined,
+    merge: CopyMergeHooks | undefined,
+  ) {
     this.merge = merge
     this.transfer = transfer
     this.to = to

@@ -2,7 +2,7 @@ import { realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, dirname, relative } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
 import { type Entry, linkStaysInside } from '../../core/index.ts'
-import { readError, staysIn, tryRead } from '../disk.ts'
+import { readError, staysInsideFolder, tryRead } from '../disk.ts'
 import { fileEntry, folderEntry, isPrivate, walk } from '../walk.ts'
 import { ServedTree } from './served-tree.ts'
 
@@ -26,8 +26,8 @@ export function pathTree(path: string, deleted: readonly string[] = []): ServedT
 }
 
 /** A file or folder in the copy of a running command. Symbolic links are not followed. */
-export function treeWithin(within: string, path: string): ServedTree {
-  if (!staysIn(within, relative(within, path)))
+export function confinedPathTree(within: string, path: string): ServedTree {
+  if (!staysInsideFolder(within, relative(within, path)))
     throw new CodedError('files.changed', { path: basename(path) })
   const stats = statsOf(path)
   const how = { within, tolerates: 'growth' } as const

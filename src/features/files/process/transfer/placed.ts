@@ -9,7 +9,7 @@ import {
   type Stamps,
   stampsAt,
 } from '../../core/index.ts'
-import { tryRead, writeWhole } from '../disk.ts'
+import { tryRead, writeViaRename } from '../disk.ts'
 
 const STAMPS = 4
 
@@ -65,7 +65,7 @@ export class PlacedTree {
   }
 
   write(path: string): void {
-    writeWhole(path, this.encode())
+    writeViaRename(path, this.encode())
   }
 
   encode(): Uint8Array {

@@ -12,20 +12,26 @@ import {
 import { CodedError, LIMITS } from '../../../../base/index.ts'
 import {
   compareFolder,
-  type DiskNames,
   type Entry,
   type FolderChanges,
   findCollision,
   isDisposable,
+  type NameSensitivity,
   type WantedFile,
   withDistinctNames,
 } from '../../core/index.ts'
 import { codeOf, makeWritable, removeTree, writeError } from '../disk.ts'
-import type { Source } from '../operations.ts'
+import type { TransferSource } from '../operations.ts'
 import { walk } from '../walk.ts'
 import { PlacedTree } from './placed.ts'
 import type { Staging } from './staging.ts'
-import { type Received, type Receiving, type Running, type Told, Transfer } from './transfer.ts'
+import {
+  type FilesOperationContext,
+  type ReceiveOptions,
+  type ReceiveSummary,
+  type SourceTreeInfo,
+  Transfer,
+} from './transfer.ts'
 
 /**
  * Downloads a tree to the user's disk. Names that collide on that disk are renamed with `label`.
@@ -33,12 +39,12 @@ import { type Received, type Receiving, type Running, type Told, Transfer } from
  * @throws CodedError. The next call resumes from what has arrived.
  */
 export async function pull(
-  source: Source,
+  source: TransferSource,
   { folder, record }: Staging,
   label: string,
-  running: Running,
-  choose?: (told: Told) => readonly Entry[],
-): Promise<Told> {
+  running: FilesOperationContext,
+  choose?: (told: SourceTreeInfo) => readonly Entry[],
+): Promise<SourceTreeInfo> {
   const old = PlacedTree.read(record)
   using transfer = await Transfer.open(source, old, running)
   const { placed } = transfer.told
@@ -61,7 +67,7 @@ export async function pull(
 export const stagedEntries = (folder: string, entries: readonly Entry[], label: string): readonly Entry[] =>
   withDistinctNames(entries, namesOf(folder, entries), label)
 
-interface Target extends Receiving {
+interface Target extends ReceiveOptions {
   /** Where `placed` is written, also after a failure. */
   readonly record: string | undefined
   /** The entries of `placed`, under their local names. */
@@ -76,7 +82,7 @@ export async function applyChanges(
   transfer: Transfer,
   changes: FolderChanges,
   target: Target,
-): Promise<Received> {
+): Promise<ReceiveSummary> {
   const { folder, record, placed, moveAway, preload, entries = placed.entries } = target
   if (changes.files.length + changes.folders.length > 0) requireDistinctNames(folder, entries)
   prepareFolder(folder, changes, entries, moveAway)
@@ -144,7 +150,7 @@ export function requireDistinctNames(folder: string, entries: readonly Entry[]):
 }
 
 /** Probes with a temporary file which names the file system distinguishes. */
-function namesOf(folder: string, entries: readonly Entry[]): DiskNames {
+function namesOf(folder: string, entries: readonly Entry[]): NameSensitivity {
   // Checking a short list for collisions is faster than probing the disk.
   const few = entries.length < LIMITS.namedPathsMax && entries.map(({ path }) => path)
   if (few && !findCollision(few, { hasCases: false, hasForms: false }))

@@ -5,7 +5,7 @@
 import type { ClientRequest } from 'node:http'
 import { KiB } from '../../../../base/index.ts'
 import type { Request, Result } from '../operations.ts'
-import { type Running, Transfer } from './transfer.ts'
+import { type FilesOperationContext, Transfer } from './transfer.ts'
 
 const ANSWER_CHARS_MAX = KiB
 
@@ -15,7 +15,7 @@ export class Relays {
   private readonly open = new Map<string, Upload>()
 
   /** Resolves with the server's answer, which may come before the whole file is sent. @throws CodedError of the transfer */
-  async relay({ id, from, url, size }: Request<'relay'>, running: Running): Promise<Answer> {
+  async relay({ id, from, url, size }: Request<'relay'>, running: FilesOperationContext): Promise<Answer> {
     const upload = this.open.get(id) ?? new Upload(url, size)
     this.open.set(id, upload)
     const signal = AbortSignal.any([running.signal, upload.answered])

@@ -1,8 +1,8 @@
 /** TLS 1.3 between two files processes. Both know the key of a tree from their nodes, so they need no certificates. */
 import type { Socket } from 'node:net'
 import { connect, createSecureContext, type TLSSocket, type TlsOptions } from 'node:tls'
-import { CodedError, KiB, LIMITS, trySideBySide } from '../../../../base/index.ts'
-import type { Source } from '../operations.ts'
+import { CodedError, KiB, LIMITS, raceStaggered } from '../../../../base/index.ts'
+import type { TransferSource } from '../operations.ts'
 import { ByteReader } from './byte-reader.ts'
 
 /** With a pre-shared key, OpenSSL supports only SHA-256 ciphers. The curve is the one that nodes use, and halves the handshake time. */
@@ -25,22 +25,22 @@ const dialled = new Map<TLSSocket, string>()
 const DOUBTED_SILENT_MS = 1500
 
 /** Shortens the idle timeout of connections to `host`, after the nodes have switched to another network path. */
-export function doubtHost(host: string): null {
+export function shortenIdleTimeoutForHost(host: string): null {
   for (const [socket, to] of dialled) {
     if (to !== host) continue
     dialled.delete(socket)
-    endWhenSilent(socket, DOUBTED_SILENT_MS)
+    destroySocketWhenIdle(socket, DOUBTED_SILENT_MS)
   }
   return null
 }
 
 /** @throws CodedError `net.files_unreachable` when no address answers, `net.files_not_served` when the other side does not know the tree or its key. */
-export async function dial(source: Source, signal: AbortSignal): Promise<Channel> {
+export async function dial(source: TransferSource, signal: AbortSignal): Promise<Channel> {
   try {
     const { hosts, port, tunnelPort } = source
     const ways = hosts.map((host) => ({ host, port }))
     if (tunnelPort !== undefined) ways.push({ host: '127.0.0.1', port: tunnelPort })
-    return await trySideBySide(ways, (way, own) => dialOne(way, source, own), signal)
+    return await raceStaggered(ways, (way, own) => dialOne(way, source, own), signal)
   } catch (thrown) {
     const failures: readonly unknown[] = thrown instanceof AggregateError ? thrown.errors : [thrown]
     const coded = failures.find((failure) => failure instanceof CodedError)
@@ -56,7 +56,7 @@ export async function dial(source: Source, signal: AbortSignal): Promise<Channel
 
 function dialOne(
   way: { readonly host: string; readonly port: number },
-  { id, key }: Source,
+  { id, key }: TransferSource,
   signal: AbortSignal,
 ): Promise<Channel> {
   const { promise, resolve, reject } = Promise.withResolvers<Channel>()
@@ -77,7 +77,7 @@ function dialOne(
   reader.attach(socket, true)
   const abort = (): void => void socket.destroy()
   signal.addEventListener('abort', abort, { once: true })
-  endWhenSilent(socket)
+  destroySocketWhenIdle(socket)
   dialled.set(socket, way.host)
   socket.once('secureConnect', () => resolve({ socket, reader }))
   socket.on('error', (error: NodeJS.ErrnoException) =>
@@ -97,7 +97,7 @@ const SILENT_POLLS_MAX = 6
  * Destroys an idle connection. A normal socket timeout would also fire after this process was blocked that long, such as by a stalled
  * disk, because it does not first read the bytes that arrived meanwhile.
  */
-export function endWhenSilent(
+export function destroySocketWhenIdle(
   socket: Pick<Socket, 'bytesRead' | 'bytesWritten' | 'destroy' | 'once'>,
   silentMsMax: number = LIMITS.filesSilentMsMax,
 ): void {

@@ -6,16 +6,16 @@ import type { TLSSocket } from 'node:tls'
 import { pipe } from 'it-pipe'
 import { CodedError, decode, encode, KiB, LIMITS, MiB, toCodedError } from '../../../../base/index.ts'
 import type { FileEntry } from '../../core/index.ts'
-import { blockBytes, TAG_BYTES, type Tagger, taggerOf } from './blocks.ts'
+import { blockBytes, createBlockTagger, TAG_BYTES, type Tagger } from './blocks.ts'
 import { ByteReader } from './byte-reader.ts'
 import type { ServedTree, TreeSource } from './served-tree.ts'
 import {
+  encodeTransferMessage,
   HEADER_BYTES,
   helloSchema,
   KIND,
   type Kind,
   malformed,
-  message,
   wantedSchema,
   writeHeader,
 } from './wire.ts'
@@ -54,17 +54,18 @@ export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<v
       nowMs: Date.now(),
       ...(hello.has === hash && !about.isPartial ? {} : { manifest }),
     }
-    socket.write(message(KIND.tree, encode(hello.version === 1 ? told : { ...told, about })))
+    socket.write(encodeTransferMessage(KIND.tree, encode(hello.version === 1 ? told : { ...told, about })))
     const wanted = readWanted(
       tree,
       await reader.payload(await lengthOf(reader, KIND.wanted), WANTED_BYTES_MAX),
     )
-    await pipe(new Content(tree, wanted, reader, taggerOf(key, hello.version)), (packs) =>
+    await pipe(new Content(tree, wanted, reader, createBlockTagger(key, hello.version)), (packs) =>
       writePacks(packs, socket),
     )
     socket.end()
   } catch (thrown) {
-    if (!socket.destroyed) socket.end(message(KIND.failed, encode(toCodedError(thrown).toShape())))
+    if (!socket.destroyed)
+      socket.end(encodeTransferMessage(KIND.failed, encode(toCodedError(thrown).toShape())))
     throw thrown
   }
 }

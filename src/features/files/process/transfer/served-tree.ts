@@ -1,10 +1,10 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
 import { CodedError } from '../../../../base/index.ts'
-import { isOpenBelow } from '../../../../os/index.ts'
+import { isOpenFileInFolder } from '../../../../os/index.ts'
 import { type Entry, encodeManifest, type FileEntry, haveSameStamps } from '../../core/index.ts'
-import { codeOf, readError, reading } from '../disk.ts'
+import { codeOf, readError, wrapReadErrors } from '../disk.ts'
 import { sha256 } from './blocks.ts'
-import type { About, Hello } from './wire.ts'
+import type { Hello, TreeMetadata } from './wire.ts'
 
 /** Gives the tree for one transfer. */
 export type TreeSource = (hello: Hello) => ServedTree
@@ -16,7 +16,7 @@ interface ServedTreeInit {
   readonly manifest?: Uint8Array | undefined
   /** Files that were sent, and that the command has deleted. */
   readonly deleted?: readonly string[]
-  readonly about?: About | undefined
+  readonly about?: TreeMetadata | undefined
   /** Whether a symbolic link at a file's path is followed. */
   readonly isFollowed?: boolean
   /** Opened files must be inside this folder, because a running command can add links that lead out of it. */
@@ -35,7 +35,7 @@ interface ServedTreeInit {
 export class ServedTree {
   readonly entries: readonly Entry[]
   readonly deleted: readonly string[]
-  readonly about: About
+  readonly about: TreeMetadata
   readonly manifest: Uint8Array
   readonly hash: string
   readonly isFile: boolean
@@ -57,7 +57,7 @@ export class ServedTree {
     const found = locate?.(entry) ?? entry
     if (typeof found === 'string') return new OpenFile(open(found, entry, false), entry, 'changes')
     const file = open(`${folder}/${entry.path}`, entry, isFollowed)
-    if (within === undefined || isOpenBelow(file, within)) return new OpenFile(file, found, tolerates)
+    if (within === undefined || isOpenFileInFolder(file, within)) return new OpenFile(file, found, tolerates)
     closeSync(file)
     throw new CodedError('files.changed', { path: entry.path })
   }
@@ -91,7 +91,7 @@ class OpenFile {
   /** Fills the buffer with the content at a position. */
   read(into: Uint8Array, position: number): void {
     for (let at = 0; at < into.length; ) {
-      const bytes = reading(this.entry.path, () =>
+      const bytes = wrapReadErrors(this.entry.path, () =>
         readSync(this.file, into, at, into.length - at, position + at),
       )
       if (bytes === 0) throw this.changed()

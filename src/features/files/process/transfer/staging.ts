@@ -1,9 +1,9 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OWN_FOLDER } from '../../core/index.ts'
-import { textOf, writeError } from '../disk.ts'
+import { readNonEmptyText, writeError } from '../disk.ts'
 import { type KeptTree, KeptTrees } from '../kept-trees.ts'
-import type { Told } from './transfer.ts'
+import type { SourceTreeInfo } from './transfer.ts'
 
 /** Hides the staging folder from git. */
 const IGNORE = '.gitignore'
@@ -26,7 +26,7 @@ export class Staging {
     this.record = join(this.trees.folderOf(id), 'placed')
     try {
       mkdirSync(this.folder, { recursive: true })
-      if (!textOf(join(this.root, IGNORE))) writeFileSync(join(this.root, IGNORE), '*\n')
+      if (!readNonEmptyText(join(this.root, IGNORE))) writeFileSync(join(this.root, IGNORE), '*\n')
     } catch (cause) {
       throw writeError(cause, parent)
     }
@@ -38,7 +38,7 @@ export class Staging {
   }
 
   /** Records that everything has arrived, so that it need not be asked for again. */
-  finish({ placed, deleted, about }: Told): KeptTree {
+  finish({ placed, deleted, about }: SourceTreeInfo): KeptTree {
     return this.trees.keep(this.id, {
       folder: this.folder,
       entries: placed.entries,

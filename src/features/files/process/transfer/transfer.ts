@@ -2,27 +2,35 @@
 import { lstatSync } from 'node:fs'
 import { CodedError, decode, encode, LIMITS, MiB } from '../../../../base/index.ts'
 import { usableBytes, type WantedFile } from '../../core/index.ts'
-import { diskOf } from '../disk.ts'
-import type { Progress, Source } from '../operations.ts'
-import { comparableBlocks, sendTags, type Tagger, taggerOf } from './blocks.ts'
-import { failureOf, IncomingContent } from './content.ts'
+import { readDiskSpace } from '../disk.ts'
+import type { Progress, TransferSource } from '../operations.ts'
+import { comparableBlocks, createBlockTagger, sendTags, type Tagger } from './blocks.ts'
+import { IncomingContent, readTransferError } from './content.ts'
 import { FilePlacer, type MtimeOf } from './file-placer.ts'
 import { PlacedTree } from './placed.ts'
 import { type Channel, dial } from './secure-channel.ts'
-import { type About, type Hello, KIND, malformed, message, treeSchema, VERSION } from './wire.ts'
+import {
+  encodeTransferMessage,
+  type Hello,
+  KIND,
+  malformed,
+  type TreeMetadata,
+  treeSchema,
+  VERSION,
+} from './wire.ts'
 
 const REPORT_MS = 100
 const MEGABYTE = 1_000_000
 const STREAM_PART_BYTES = MiB
 
 /** The context of a running operation. */
-export interface Running {
+export interface FilesOperationContext {
   readonly signal: AbortSignal
   readonly report: (progress: Progress) => void
 }
 
 /** The source's description of its tree. */
-export interface Told {
+export interface SourceTreeInfo {
   /** The receiver's existing record if the tree is unchanged, otherwise a new one. */
   readonly placed: PlacedTree
   /** Files that were sent, and that the command has deleted. */
@@ -30,12 +38,12 @@ export interface Told {
   /** The tree is a single file instead of a folder. */
   readonly isFile: boolean
   /** Absent when the source has version 0.2. */
-  readonly about?: About | undefined
+  readonly about?: TreeMetadata | undefined
   /** The clock of the source. */
   readonly nowMs: number
 }
 
-export interface Receiving {
+export interface ReceiveOptions {
   readonly folder: string
   /** Gets the stamps of each file that is written. */
   readonly placed: PlacedTree
@@ -44,7 +52,7 @@ export interface Receiving {
   readonly leavesReserve?: boolean | undefined
 }
 
-export interface Received {
+export interface ReceiveSummary {
   /** Bytes that were transferred. */
   readonly bytes: number
   /** The bytes reused from a `basis`, and the files that were not written because they equal their basis. */
@@ -53,14 +61,19 @@ export interface Received {
 }
 
 export class Transfer {
-  readonly told: Told
+  readonly told: SourceTreeInfo
   private readonly channel: Channel
   private readonly tagOf: Tagger
-  private readonly report: Running['report']
+  private readonly report: FilesOperationContext['report']
   private readonly progress = { files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 }
   private reportedMs = 0
 
-  private constructor(channel: Channel, told: Told, tagOf: Tagger, report: Running['report']) {
+  private constructor(
+    channel: Channel,
+    told: SourceTreeInfo,
+    tagOf: Tagger,
+    report: FilesOperationContext['report'],
+  ) {
     this.channel = channel
     this.told = told
     this.tagOf = tagOf
@@ -69,24 +82,26 @@ export class Transfer {
 
   /** @param old the record of the last transfer to the same destination. @throws CodedError */
   static async open(
-    source: Source,
+    source: TransferSource,
     old: PlacedTree | undefined,
-    { report, signal }: Running,
+    { report, signal }: FilesOperationContext,
     wishes: Pick<Hello, 'revision' | 'changes'> = {},
   ): Promise<Transfer> {
     const channel = await dial(source, signal)
     const { reader, socket } = channel
     try {
       const version = Math.min(source.version ?? 1, VERSION)
-      socket.write(message(KIND.hello, encode({ version, has: old?.hash, ...(version >= 3 && wishes) })))
+      socket.write(
+        encodeTransferMessage(KIND.hello, encode({ version, has: old?.hash, ...(version >= 3 && wishes) })),
+      )
       const { kind, length } = await reader.header()
-      if (kind === KIND.failed) throw await failureOf(reader, length)
+      if (kind === KIND.failed) throw await readTransferError(reader, length)
       if (kind !== KIND.tree) throw malformed(`message ${kind} came instead of a tree`)
       const payload = await reader.payload(length, LIMITS.folderManifestBytesMax)
       const { hash, manifest, key, ...told } = decode(treeSchema, payload, 'tree')
       const placed = manifest === undefined ? old : PlacedTree.of(hash, manifest)
       if (placed?.hash !== hash) throw malformed('a tree without its manifest')
-      return new Transfer(channel, { ...told, placed }, taggerOf(key, version), report)
+      return new Transfer(channel, { ...told, placed }, createBlockTagger(key, version), report)
     } catch (thrown) {
       socket.destroy()
       throw thrown
@@ -106,7 +121,7 @@ export class Transfer {
    * Receives the files that are sent whole, then those sent as differences. Can be called once.
    * @throws CodedError with the cause of the failure. The next transfer resumes from what has arrived.
    */
-  async receive(files: readonly WantedFile[], receiving: Receiving): Promise<Received> {
+  async receive(files: readonly WantedFile[], receiving: ReceiveOptions): Promise<ReceiveSummary> {
     const asBasis = new Set<WantedFile>()
     if (files.length === 0) return { bytes: 0, basisBytes: 0, asBasis }
     const { folder, placed, mtimeOf } = receiving
@@ -117,7 +132,7 @@ export class Transfer {
     this.progress.filesTotal = files.length
     this.progress.bytesTotal = files.reduce((sum, { entry }) => sum + entry.size, 0)
     requireFreeSpace(receiving, whole)
-    socket.write(message(KIND.wanted, encodeWanted(whole, partly)))
+    socket.write(encodeTransferMessage(KIND.wanted, encodeWanted(whole, partly)))
     const content = new IncomingContent(reader)
     const placer = new FilePlacer({ folder, content, mtimeOf, onBytes: (bytes) => this.count(0, bytes) })
     const place = async (list: readonly WantedFile[], keepsOld: boolean): Promise<void> => {
@@ -142,7 +157,9 @@ export class Transfer {
       throw malformed(`the source has no file of ${size} bytes`)
     Object.assign(this.progress, { filesTotal: 1, bytes: offset, bytesTotal: size })
     const { reader, socket } = this.channel
-    socket.write(message(KIND.wanted, encode({ whole: bytesOf([0, 1]), partly: bytesOf([]), offset })))
+    socket.write(
+      encodeTransferMessage(KIND.wanted, encode({ whole: bytesOf([0, 1]), partly: bytesOf([]), offset })),
+    )
     const content = new IncomingContent(reader)
     while (this.progress.bytes < size) {
       const part = await content.next(Math.min(size - this.progress.bytes, STREAM_PART_BYTES))
@@ -170,10 +187,13 @@ function isUsable(folder: string, { entry, basis }: WantedFile): boolean {
   return nlink === 1 && (mode & 0o600) === 0o600
 }
 
-function requireFreeSpace({ folder, leavesReserve = false }: Receiving, files: readonly WantedFile[]): void {
+function requireFreeSpace(
+  { folder, leavesReserve = false }: ReceiveOptions,
+  files: readonly WantedFile[],
+): void {
   const freed = ({ present, basis }: WantedFile): number => (basis === undefined ? (present?.size ?? 0) : 0)
   const needed = files.reduce((sum, file) => sum + file.entry.size - freed(file), 0)
-  const disk = diskOf(folder)
+  const disk = readDiskSpace(folder)
   if (needed <= (leavesReserve ? usableBytes(disk) : disk.freeBytes)) return
   const details = {
     needed: Math.ceil(needed / MEGABYTE),

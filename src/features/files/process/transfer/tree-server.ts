@@ -4,8 +4,8 @@ import { type AddressInfo, createServer as createListener, type Server } from 'n
 import { createServer, type TLSSocket } from 'node:tls'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
 import { isWildcard } from '../../../../base/values/index.ts'
-import type { Served } from '../operations.ts'
-import { endWhenSilent, TLS } from './secure-channel.ts'
+import type { ServedTreeAccess } from '../operations.ts'
+import { destroySocketWhenIdle, TLS } from './secure-channel.ts'
 import { sendTree } from './send.ts'
 import type { TreeSource } from './served-tree.ts'
 import { VERSION } from './wire.ts'
@@ -17,7 +17,7 @@ const LOOPBACK = '127.0.0.1'
 
 interface Offer {
   readonly tree: TreeSource
-  readonly served: Served
+  readonly served: ServedTreeAccess
   readonly connections: Set<TLSSocket>
 }
 
@@ -43,7 +43,7 @@ export class TreeServer {
     return null
   }
 
-  async serve(tree: TreeSource): Promise<Served> {
+  async serve(tree: TreeSource): Promise<ServedTreeAccess> {
     if (this.offers.size >= LIMITS.filesServedMax)
       throw new CodedError('limit.exceeded', {
         what: 'the number of offered folders',
@@ -117,7 +117,7 @@ export class TreeServer {
     if (offer === undefined || !this.offers.has(offer.served.id)) return void socket.destroy()
     offer.connections.add(socket)
     socket.once('close', () => offer.connections.delete(socket))
-    endWhenSilent(socket)
+    destroySocketWhenIdle(socket)
     // The receiver reports why a transfer has failed.
     sendTree(offer.tree, socket).catch(() => undefined)
   }

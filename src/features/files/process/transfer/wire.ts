@@ -48,7 +48,7 @@ export const readHeader = (buffer: Buffer): Header => ({
   length: buffer.readUIntLE(HEADER_BYTES - LENGTH_BYTES, LENGTH_BYTES),
 })
 
-export function message(kind: Kind, payload: Uint8Array): Buffer {
+export function encodeTransferMessage(kind: Kind, payload: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(HEADER_BYTES + payload.length)
   writeHeader(bytes, 0, kind, payload.length)
   bytes.set(payload, HEADER_BYTES)
@@ -119,7 +119,7 @@ export const gitStateSchema = z.object({
 export type GitState = z.infer<typeof gitStateSchema>
 
 /** The metadata of a tree besides its entries. */
-export const aboutSchema = z.object({
+export const treeMetadataSchema = z.object({
   /** For a user's folder: the paths that stay on the worker, the commit, and the files that are newer than the task. */
   keep: z.array(path).max(LIMITS.keptPathsMax).optional(),
   git: gitStateSchema.optional(),
@@ -150,7 +150,7 @@ export const aboutSchema = z.object({
   isPrivate: z.boolean().optional(),
   skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
 })
-export type About = z.infer<typeof aboutSchema>
+export type TreeMetadata = z.infer<typeof treeMetadataSchema>
 
 export const treeSchema = z.strictObject({
   hash,
@@ -165,7 +165,7 @@ export const treeSchema = z.strictObject({
   /** The tree is a single file, which the receiver may save under another name. */
   isFile: z.boolean(),
   /** From version 2 on. */
-  about: aboutSchema.optional(),
+  about: treeMetadataSchema.optional(),
 })
 
 /** Pairs of 32-bit numbers: `whole` has ranges of the manifest (first, count), and `partly` a file and how many of its blocks have tags. */

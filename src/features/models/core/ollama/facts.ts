@@ -28,7 +28,7 @@ const llamaProps = lenient(
 )
 
 /** @param entry from the server's `/v1/models`. @param props the answer of llama-server to `/props`. */
-export function factsOf(entry: unknown, props: unknown): ModelFacts {
+export function parseModelFacts(entry: unknown, props: unknown): ModelFacts {
   const [listed, told] = [listEntry.parse(entry), llamaProps.parse(props)]
   return {
     contextTokens: told?.default_generation_settings?.n_ctx ?? listed?.meta?.n_ctx ?? listed?.max_model_len,
@@ -53,7 +53,7 @@ export const UNKNOWN_DETAILS = {
  * Clients silently drop tools and images if a model lacks the capability. So both are advertised unless the server denies them, and a
  * server that lacks them returns an error.
  */
-export const showAnswer = (name: string, facts: ModelFacts): object => ({
+export const buildShowAnswer = (name: string, facts: ModelFacts): object => ({
   modelfile: '',
   template: '',
   details: UNKNOWN_DETAILS,

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { CodedError } from '../../../../base/index.ts'
 import { anyObject, type Message, messageSchema, openAiMessages } from './messages.ts'
 import { emptyAnswer, TextAnswer } from './text-answer.ts'
-import type { AnswerTranslator, Moment } from './translator.ts'
+import type { AnswerTiming, AnswerTranslator } from './translator.ts'
 import { VectorsAnswer } from './vectors-answer.ts'
 
 interface Target {
@@ -209,7 +209,7 @@ function load({ model, name, isLoaded }: Target, field: 'message' | 'response'):
   const body = { model: name, prompt: 'Hi', max_tokens: 1 }
   return {
     call: isLoaded ? undefined : { path: '/v1/completions', body },
-    answer: { part: () => '', end: (now: Moment) => emptyAnswer(model, field, 'load', now) },
+    answer: { part: () => '', end: (now: AnswerTiming) => emptyAnswer(model, field, 'load', now) },
   }
 }
 

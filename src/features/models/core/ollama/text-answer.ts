@@ -2,7 +2,13 @@
 import { z } from 'zod'
 import { LIMITS } from '../../../../base/index.ts'
 import { anyObject } from './messages.ts'
-import { type AnswerTranslator, BadAnswer, type Moment, nanoseconds, partOf } from './translator.ts'
+import {
+  type AnswerTiming,
+  type AnswerTranslator,
+  BadAnswer,
+  nanoseconds,
+  parseAnswerPart,
+} from './translator.ts'
 
 const text = z.string().nullish()
 const amount = z.number().nonnegative().nullish().catch(undefined)
@@ -75,8 +81,8 @@ export class TextAnswer implements AnswerTranslator {
     this.init = init
   }
 
-  part(json: unknown, now: Moment): string {
-    const part = partOf(partSchema, json)
+  part(json: unknown, now: AnswerTiming): string {
+    const part = parseAnswerPart(partSchema, json)
     const [first] = part.choices ?? []
     const said = first?.delta ?? first?.message
     const written = said?.content ?? first?.text ?? part.content ?? ''
@@ -97,7 +103,7 @@ export class TextAnswer implements AnswerTranslator {
     return this.init.isStream && (content || thinking) ? this.flush(now, { done: false }) : ''
   }
 
-  end(now: Moment): string {
+  end(now: AnswerTiming): string {
     const { finishReason, init } = this
     if (finishReason === undefined || finishReason === 'abort') throw new BadAnswer('its answer broke off')
     const isCut = finishReason === 'length' || finishReason === 'limit'
@@ -121,7 +127,7 @@ export class TextAnswer implements AnswerTranslator {
    * Clients crash when a metric is missing. Only llama-server reports timings; for other servers, the total time is split at the first
    * streamed token. llama-cpp-python reports no token count in a stream, but sends about one token per event.
    */
-  private metrics({ elapsedMs }: Moment): object {
+  private metrics({ elapsedMs }: AnswerTiming): object {
     const promptMs = this.timings?.prompt_ms ?? this.firstTokenMs ?? 0
     const evalMs = this.timings?.predicted_ms ?? elapsedMs - promptMs
     return {
@@ -134,14 +140,14 @@ export class TextAnswer implements AnswerTranslator {
     }
   }
 
-  private flush(now: Moment, more: object): string {
+  private flush(now: AnswerTiming, more: object): string {
     const piece = this.unsent
     this.unsent = nothing()
     return line(this.init.model, this.init.field, piece, now, more)
   }
 }
 
-function line(model: string, field: Field, piece: Piece, { createdAt }: Moment, more: object): string {
+function line(model: string, field: Field, piece: Piece, { createdAt }: AnswerTiming, more: object): string {
   const { content, tool_calls } = piece
   const thinking = piece.thinking || undefined
   const said =
@@ -153,8 +159,12 @@ function line(model: string, field: Field, piece: Piece, { createdAt }: Moment, 
 }
 
 /** The answer to a request that only loads or unloads a model. */
-export const emptyAnswer = (model: string, field: Field, reason: 'load' | 'unload', now: Moment): string =>
-  line(model, field, nothing(), now, { done: true, done_reason: reason })
+export const emptyAnswer = (
+  model: string,
+  field: Field,
+  reason: 'load' | 'unload',
+  now: AnswerTiming,
+): string => line(model, field, nothing(), now, { done: true, done_reason: reason })
 
 /** Overhead charged for each tool call, so that empty calls also count toward the size limit. */
 const CALL_CHARS = 256

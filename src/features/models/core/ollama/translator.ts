@@ -2,7 +2,7 @@
 import type { z } from 'zod'
 import { LIMITS } from '../../../../base/index.ts'
 
-export interface Moment {
+export interface AnswerTiming {
   /** As in RFC 3339. */
   readonly createdAt: string
   /** Since the request was sent to the server. */
@@ -12,10 +12,10 @@ export interface Moment {
 /** The methods return text for the client, which may be empty. They throw `BadAnswer`. */
 export interface AnswerTranslator {
   /** Takes an event of a stream, or the whole document. */
-  part(json: unknown, now: Moment): string
+  part(json: unknown, now: AnswerTiming): string
   /** If present, it takes each item of the document's list before `part` gets the rest. */
   item?(json: unknown): string
-  end(now: Moment): string
+  end(now: AnswerTiming): string
 }
 
 /** The message says what is wrong with the answer. It may quote the prompt, so it is never logged. */
@@ -28,7 +28,7 @@ export function errorTextOf(json: unknown): string | undefined {
   return typeof text === 'string' ? text.slice(0, LIMITS.errorTextBytesMax) : undefined
 }
 
-export function partOf<Part>(schema: z.ZodType<Part>, json: unknown): Part {
+export function parseAnswerPart<Part>(schema: z.ZodType<Part>, json: unknown): Part {
   if (Object(json).error) throw new BadAnswer(errorTextOf(json) ?? 'it has reported an error')
   const part = schema.safeParse(json).data
   if (part === undefined) throw new BadAnswer("its answer is not in OpenAI's dialect")

@@ -1,6 +1,12 @@
 /** Turns embeddings into an answer to `/api/embed` or `/api/embeddings`, vector by vector, because a batch can be huge. */
 import { z } from 'zod'
-import { type AnswerTranslator, BadAnswer, type Moment, nanoseconds, partOf } from './translator.ts'
+import {
+  type AnswerTiming,
+  type AnswerTranslator,
+  BadAnswer,
+  nanoseconds,
+  parseAnswerPart,
+} from './translator.ts'
 
 const itemSchema = z.object({
   index: z.int().optional(),
@@ -33,7 +39,7 @@ export class VectorsAnswer implements AnswerTranslator {
   item(json: unknown): string {
     // Objects inside `usage` have the same nesting depth as the vectors, so they arrive here too.
     if (!('embedding' in Object(json))) return ''
-    const { index = this.sent, embedding } = partOf(itemSchema, json)
+    const { index = this.sent, embedding } = parseAnswerPart(itemSchema, json)
     if (index !== this.sent || index >= this.init.count) throw new BadAnswer('its vectors are out of order')
     // ollama cuts a vector to `dimensions` in the same way, and llama-server ignores that field.
     const vector = this.init.isLegacy
@@ -43,11 +49,11 @@ export class VectorsAnswer implements AnswerTranslator {
   }
 
   part(json: unknown): string {
-    this.tokens = partOf(restSchema, json).usage?.prompt_tokens
+    this.tokens = parseAnswerPart(restSchema, json).usage?.prompt_tokens
     return ''
   }
 
-  end({ elapsedMs }: Moment): string {
+  end({ elapsedMs }: AnswerTiming): string {
     const { count, isLegacy } = this.init
     if (this.sent !== count) throw new BadAnswer(`it has answered ${count} texts with ${this.sent} vectors`)
     const opening = count === 0 ? this.opening() : ''

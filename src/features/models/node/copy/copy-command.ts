@@ -2,13 +2,13 @@
 
 import { randomUUID } from 'node:crypto'
 import { CodedError, LIMITS, type NodeId, type PeerId, toCodedError } from '../../../../base/index.ts'
-import { nameAmong } from '../../../../base/values/index.ts'
-import { noSuchNode, refusalToUse, sleep, WANTED_MS } from '../../../../node/index.ts'
+import { findMatchingName } from '../../../../base/values/index.ts'
+import { KEEP_CONNECTED_MS, noSuchNode, refusalToUse, sleep } from '../../../../node/index.ts'
 import { modelKey, unknownModel } from '../../http/index.ts'
 import type { CopyModelNotice, CopyModelRequest } from '../../spec.ts'
 import { LIST_MODELS } from '../messages.ts'
 import type { CopyContext } from './context.ts'
-import { refusalOfOthers } from './file-models.ts'
+import { explainUncopyableModel } from './file-models.ts'
 import {
   END_RECEIVE,
   OFFER_MODEL,
@@ -43,7 +43,7 @@ export function splitAtNode(
   typed: string,
 ): { readonly model: string; readonly node: NodeId | undefined } {
   const at = typed.lastIndexOf('@')
-  const node = at < 1 ? undefined : nameAmong(typed.slice(at + 1), names())
+  const node = at < 1 ? undefined : findMatchingName(typed.slice(at + 1), names())
   return { model: node === undefined ? typed : typed.slice(0, at), node }
 }
 
@@ -89,7 +89,7 @@ export class CopyCommand {
   /** @throws CodedError `task.no_such_node`, or the refusal. */
   private reach(typed: string): PeerId {
     const { names, peerOf } = this.context
-    const peer = peerOf(nameAmong(typed, names()) ?? typed)
+    const peer = peerOf(findMatchingName(typed, names()) ?? typed)
     if (peer === undefined) throw noSuchNode(typed, names())
     const refusal = this.refusal(peer)
     if (refusal !== undefined) throw refusal
@@ -116,7 +116,7 @@ export class CopyCommand {
     const [first = others[0], ...rest] = usable
     if (first === undefined) {
       if (named.length > 0) return target
-      const file = await refusalOfOthers(readConfig(), model, { source: self, target: nameOf(target) })
+      const file = await explainUncopyableModel(readConfig(), model, { source: self, target: nameOf(target) })
       if (file !== undefined) return transport.self
       throw unknownModel(
         model,
@@ -203,7 +203,7 @@ export class CopyCommand {
     heardAt: number | undefined,
   ): Promise<ReceiveAnswer | undefined> {
     const { rpc, scheduler, transport, files } = this.context
-    if (target !== transport.self) transport.want(target, WANTED_MS)
+    if (target !== transport.self) transport.want(target, KEEP_CONNECTED_MS)
     try {
       const answer = await rpc.request(target, RECEIVE_MODEL, request, TIMEOUT_MS)
       if (answer.error?.code !== 'node.stopping' || target === transport.self) return answer

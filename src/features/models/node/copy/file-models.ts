@@ -4,10 +4,10 @@ import { realpath } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import { CodedError, commandLine } from '../../../../base/index.ts'
-import { inventoryOf, ModelServer, modelKey } from '../../http/index.ts'
+import { fetchServerInventory, ModelServer, modelKey } from '../../http/index.ts'
 import type { ModelsConfig } from '../../settings.ts'
 import { addressesOf } from './ollama.ts'
-import { pathHere } from './ollama-store.ts'
+import { resolveServerPath } from './ollama-store.ts'
 
 interface Ends {
   readonly source: string
@@ -15,7 +15,7 @@ interface Ends {
 }
 
 /** Explains why a model on a server other than ollama cannot be copied. Returns `undefined` if no local server has the model. */
-export async function refusalOfOthers(
+export async function explainUncopyableModel(
   config: ModelsConfig,
   model: string,
   { source, target }: Ends,
@@ -47,13 +47,15 @@ async function fileOf(
   }
   for (const address of addressesOf(config)) {
     const server = new ModelServer(address)
-    const inventory = await inventoryOf(server, undefined, true).catch(() => undefined)
+    const inventory = await fetchServerInventory(server, undefined, true).catch(() => undefined)
     server.close()
     const found = typeof inventory === 'object' ? inventory.models.find(isWanted) : undefined
     if (found === undefined) continue
     if (found.path === undefined) return { path: undefined }
     // Resolves only the folder, because the file may be a symlink to a meaningless name, as in the Hugging Face cache.
-    const folder = await realpath(await pathHere(address, dirname(found.path))).catch(() => undefined)
+    const folder = await realpath(await resolveServerPath(address, dirname(found.path))).catch(
+      () => undefined,
+    )
     return { path: folder && join(folder, basename(found.path)) }
   }
   return undefined

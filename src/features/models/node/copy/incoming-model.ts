@@ -5,13 +5,13 @@ import { statfs } from 'node:fs/promises'
 import {
   CodedError,
   commandLine,
+  formatSize,
   LIMITS,
   type PeerId,
   peerId,
-  sizeText,
   toCodedError,
 } from '../../../../base/index.ts'
-import { CHECK_MS, sleep, WANTED_MS } from '../../../../node/index.ts'
+import { ACCESS_CHECK_MS, KEEP_CONNECTED_MS, sleep } from '../../../../node/index.ts'
 import { usableBytes } from '../../../files/core/index.ts'
 import type { CopyContext } from './context.ts'
 import {
@@ -23,8 +23,8 @@ import {
   type Recipe,
   SERVE_BLOB,
 } from './messages.ts'
-import { type Answer, differences, errorOf, Ollama } from './ollama.ts'
-import { pathHere } from './ollama-store.ts'
+import { findDifferingTraits, formatOllamaError, Ollama, type OllamaResponse } from './ollama.ts'
+import { resolveServerPath } from './ollama-store.ts'
 
 const TIMEOUT_MS = 30_000
 const RETRY_MS = 1000
@@ -89,8 +89,8 @@ export class IncomingModel {
         .request(this.source, HOLD_OFFER, { model: this.request.model, isOver }, TIMEOUT_MS)
         .catch(() => undefined)
     const stopHolding = scheduler.every(HOLD_EVERY_MS, () => void hold(false))
-    const stopChecks = scheduler.every(CHECK_MS, () => {
-      transport.want(this.source, WANTED_MS)
+    const stopChecks = scheduler.every(ACCESS_CHECK_MS, () => {
+      transport.want(this.source, KEEP_CONNECTED_MS)
       if (this.movedAt === undefined || scheduler.now() - this.movedAt <= LIMITS.copySilenceMsMax) return
       this.stop(
         new CodedError('models.copy_stalled', {
@@ -163,7 +163,7 @@ export class IncomingModel {
       .show(model)
       .catch((thrown: unknown) => (replaces ? undefined : Promise.reject(thrown)))
     if (shown === undefined) return false
-    const parts = differences(traits, shown.traits)
+    const parts = findDifferingTraits(traits, shown.traits)
     if (parts.length > 0 && !replaces)
       throw new CodedError('models.name_taken', { ...this.names, parts: parts.join(', ') })
     return parts.length === 0
@@ -172,10 +172,11 @@ export class IncomingModel {
   /** Skips the check if this node cannot access ollama's store. Then only ollama detects a full disk. */
   private async requireSpace(ollama: Ollama, bytes: number): Promise<void> {
     const folder = bytes === 0 ? undefined : await ollama.blobsFolder()
-    const disk = folder && (await statfs(await pathHere(ollama.address, folder)).catch(() => undefined))
+    const disk =
+      folder && (await statfs(await resolveServerPath(ollama.address, folder)).catch(() => undefined))
     if (!disk) return
     const free = usableBytes({ totalBytes: disk.blocks * disk.bsize, freeBytes: disk.bavail * disk.bsize })
-    if (bytes > free) throw this.noSpace(bytes, `can take only ${sizeText(free)}`)
+    if (bytes > free) throw this.noSpace(bytes, `can take only ${formatSize(free)}`)
   }
 
   private async receive(ollama: Ollama, blob: ModelBlob, bytesTotal: number): Promise<void> {
@@ -196,7 +197,7 @@ export class IncomingModel {
         const relay = { id, from: await sourceAt(this.source, served), url: ollama.urlOf(blob), size }
         return client.relay(relay, ({ bytes }) => this.moved(digest, bytes), signal)
       })
-      const [, got] = /^digest mismatch.* got "(sha256:\w+)"/.exec(errorOf(answer)) ?? []
+      const [, got] = /^digest mismatch.* got "(sha256:\w+)"/.exec(formatOllamaError(answer)) ?? []
       if (got !== undefined) {
         // ollama has stored the damaged file under its actual checksum.
         await ollama.discard([{ ...blob, digest: got }])
@@ -218,7 +219,7 @@ export class IncomingModel {
     if (await this.isThere(ollama, recipe)) return []
     const create = async (isPlain: boolean): Promise<Copied['differs']> => {
       this.requireAccepted(await ollama.create(model, recipe, isPlain), bytes)
-      return differences(recipe.traits, (await ollama.show(model))?.traits ?? recipe.traits)
+      return findDifferingTraits(recipe.traits, (await ollama.show(model))?.traits ?? recipe.traits)
     }
     const differs = await create(false)
     return differs.includes('template') || differs.includes('parameters') ? create(true) : differs
@@ -256,15 +257,15 @@ export class IncomingModel {
     this.state = { blobs, isWaiting: false }
   }
 
-  private requireAccepted(answer: Answer, bytes: number): void {
+  private requireAccepted(answer: OllamaResponse, bytes: number): void {
     if (answer.status === 200 || answer.status === 201) return
-    const why = errorOf(answer)
+    const why = formatOllamaError(answer)
     if (/no space left|quota exceeded/i.test(why)) throw this.noSpace(bytes, 'has filled up')
     throw new CodedError('models.not_imported', { ...this.names, why })
   }
 
   private noSpace(bytes: number, free: string): CodedError {
-    return new CodedError('models.no_space', { ...this.names, needed: sizeText(bytes), free })
+    return new CodedError('models.no_space', { ...this.names, needed: formatSize(bytes), free })
   }
 
   private noOllama({ blobs: [weights] }: Recipe): CodedError {

@@ -1,7 +1,7 @@
 /** Copies a model from the ollama of one machine to that of another (ADR 0095). */
 
 import { present } from '../../../../base/index.ts'
-import { EndingScheduler, type Host } from '../../../../node/index.ts'
+import { CancellableScheduler, type Host } from '../../../../node/index.ts'
 import { filesFeature } from '../../../files/index.ts'
 import type { Pull } from '../../http/pull.ts'
 import { MODELS_CALLS } from '../../spec.ts'
@@ -24,7 +24,7 @@ export function createCopies(
   own: Pick<CopyContext, 'readConfig' | 'isSharing' | 'onReceived'>,
 ): ModelCopies {
   const { registry, node, config, control } = host
-  const scheduler = new EndingScheduler(host.scheduler)
+  const scheduler = new CancellableScheduler(host.scheduler)
   const context: CopyContext = {
     ...shared,
     ...own,

@@ -5,7 +5,7 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../../../base/index.ts'
-import { json, NO_FIELDS, peerErrorSchema, peerRequest } from '../../../../node/peers/index.ts'
+import { jsonBodyCodec, NO_FIELDS, peerErrorSchema, peerRequest } from '../../../../node/peers/index.ts'
 import { ADMIN, ALL } from '../../../../node/roles/index.ts'
 import { servedSchema } from '../../../files/process/index.ts'
 import { blobProgressSchema, copiedSchema } from '../../spec.ts'
@@ -76,7 +76,7 @@ const offered = z.object({ model: ollamaName })
 export const READ_RECIPE = peerRequest('models.recipe', {
   roles: ALL,
   input: offered,
-  output: json(recipeSchema),
+  output: jsonBodyCodec(recipeSchema),
 })
 export const SERVE_BLOB = peerRequest('models.blob', {
   roles: ALL,

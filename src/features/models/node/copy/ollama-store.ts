@@ -5,8 +5,8 @@ import { userInfo } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { z } from 'zod'
 import { CodedError, commandLine, describeFileError, LIMITS } from '../../../../base/index.ts'
-import { hostAndPort } from '../../../../base/values/index.ts'
-import { listeningPorts, pathSeenBy, pidWith } from '../../../../os/index.ts'
+import { splitHostPort } from '../../../../base/values/index.ts'
+import { findSocketPid, listeningPorts, pathSeenBy } from '../../../../os/index.ts'
 import { modelKey } from '../../http/index.ts'
 import { type ModelBlob, ollamaName, type Recipe, recipeSchema } from './messages.ts'
 import type { Ollama } from './ollama.ts'
@@ -33,7 +33,7 @@ export async function readRecipe(ollama: Ollama, model: string, node: string): P
   if (shown === undefined || !ollamaName.safeParse(model).success)
     throw notCopyable('ollama lists it, but does not find its files')
   if (shown.path === undefined) throw notCopyable('it has no GGUF file, like models in the cloud or for MLX')
-  const store = new Store(await pathHere(ollama.address, dirname(dirname(shown.path))), node)
+  const store = new Store(await resolveServerPath(ollama.address, dirname(dirname(shown.path))), node)
   const manifest = await store.manifestOf(model)
   try {
     const { config, layers } = manifestSchema.parse(JSON.parse(await store.text(manifest)))
@@ -67,8 +67,8 @@ export async function readRecipe(ollama: Ollama, model: string, node: string): P
 }
 
 /** Translates a path from the server at `address` for this node. The server may run in another folder or in a container. */
-export async function pathHere(address: string, path: string): Promise<string> {
-  const pid = await pidWith((await listeningPorts())?.get(Number(hostAndPort(address).port)))
+export async function resolveServerPath(address: string, path: string): Promise<string> {
+  const pid = await findSocketPid((await listeningPorts())?.get(Number(splitHostPort(address).port)))
   if (pid === undefined) return path
   const seen = pathSeenBy(pid, path)
   const [there, here] = await Promise.all([seen, path].map((one) => stat(one).catch(() => undefined)))

@@ -3,10 +3,10 @@
 import { hash, randomBytes } from 'node:crypto'
 import { z } from 'zod'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
-import { ModelServer, modelKey, ollamaWeights } from '../../http/index.ts'
+import { fingerprintOllamaModel, ModelServer, modelKey } from '../../http/index.ts'
 import { VIA } from '../../http/model-server.ts'
 import type { ModelsConfig } from '../../settings.ts'
-import { USUAL_SERVERS } from '../own-models.ts'
+import { DEFAULT_SERVER_ADDRESSES } from '../own-models.ts'
 import type { ModelBlob, Recipe, Traits } from './messages.ts'
 
 const http = process.getBuiltinModule('node:http')
@@ -27,7 +27,7 @@ const shownSchema = z.object({
   messages: z.array(z.unknown()).default([]),
 })
 
-export interface Answer {
+export interface OllamaResponse {
   /** 0 when the connection has failed. */
   readonly status: number
   readonly text: string
@@ -39,7 +39,8 @@ interface Shown {
   readonly traits: Traits
 }
 
-export const addressesOf = ({ servers }: ModelsConfig): readonly string[] => servers ?? USUAL_SERVERS
+export const addressesOf = ({ servers }: ModelsConfig): readonly string[] =>
+  servers ?? DEFAULT_SERVER_ADDRESSES
 
 export class Ollama {
   readonly address: string
@@ -76,7 +77,7 @@ export class Ollama {
     if (answer.status === 404) return undefined
     const shown = jsonOf(shownSchema, answer)
     if (shown === undefined)
-      throw new CodedError('models.server_failed', { server: this.address, why: errorOf(answer) })
+      throw new CodedError('models.server_failed', { server: this.address, why: formatOllamaError(answer) })
     const lines = (pattern: RegExp): readonly string[] => shown.modelfile.match(pattern) ?? []
     const hashOf = (value: unknown): string => hash('sha256', JSON.stringify(value), 'base64url')
     return {
@@ -97,7 +98,7 @@ export class Ollama {
   /** The fingerprint of the weights, in the same form as in other nodes' offers. */
   weightsOf(model: string): Promise<string | undefined> {
     const server = new ModelServer(this.address)
-    return ollamaWeights(server, model).finally(() => server.close())
+    return fingerprintOllamaModel(server, model).finally(() => server.close())
   }
 
   urlOf({ digest }: ModelBlob): string {
@@ -112,7 +113,7 @@ export class Ollama {
   async blobsFolder(): Promise<string | undefined> {
     const files = { 'none.gguf': `sha256:${NO_BLOB}` }
     const answer = await this.send('POST', '/api/create', { model: 'populi-probe', files, stream: false })
-    return new RegExp(` (/.*)/sha256-${NO_BLOB}`).exec(errorOf(answer))?.[1]
+    return new RegExp(` (/.*)/sha256-${NO_BLOB}`).exec(formatOllamaError(answer))?.[1]
   }
 
   /**
@@ -123,7 +124,7 @@ export class Ollama {
     model: string,
     { blobs, fields }: Pick<Recipe, 'blobs' | 'fields'>,
     isPlain = false,
-  ): Promise<Answer> {
+  ): Promise<OllamaResponse> {
     const named = (isAdapter: boolean): Record<string, string> | undefined => {
       const some = blobs.filter((blob) => blob.isAdapter === isAdapter)
       return some.length === 0
@@ -151,7 +152,7 @@ export class Ollama {
     path: string,
     body?: object,
     timeoutMs: number = LIMITS.filesSilentMsMax,
-  ): Promise<Answer> {
+  ): Promise<OllamaResponse> {
     return new Promise((resolve) => {
       const failed = ({ code }: NodeJS.ErrnoException): void => resolve({ status: 0, text: String(code) })
       const options = {
@@ -177,7 +178,7 @@ export class Ollama {
   }
 }
 
-function jsonOf<Value>(schema: z.ZodType<Value>, { text }: Answer): Value | undefined {
+function jsonOf<Value>(schema: z.ZodType<Value>, { text }: OllamaResponse): Value | undefined {
   try {
     return schema.parse(JSON.parse(text))
   } catch {
@@ -186,12 +187,12 @@ function jsonOf<Value>(schema: z.ZodType<Value>, { text }: Answer): Value | unde
 }
 
 /** A human-readable reason for a failed request. */
-export function errorOf(answer: Answer): string {
+export function formatOllamaError(answer: OllamaResponse): string {
   if (answer.status === 0) return `the connection to it broke (${answer.text})`
   const error = jsonOf(z.object({ error: z.string() }), answer)?.error
   return error?.slice(0, LIMITS.errorTextBytesMax / 8) ?? `it answered ${answer.status}`
 }
 
 /** The parts in which two models differ. */
-export const differences = (one: Traits, other: Traits): (keyof Traits)[] =>
+export const findDifferingTraits = (one: Traits, other: Traits): (keyof Traits)[] =>
   (Object.keys(one) as (keyof Traits)[]).filter((part) => one[part] !== other[part])

@@ -4,7 +4,13 @@
  */
 
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId } from '../../../../base/index.ts'
-import { barred, CHECK_MS, refusalToServe, type StopTimer, sleep } from '../../../../node/index.ts'
+import {
+  ACCESS_CHECK_MS,
+  refusalByAdminOrder,
+  refusalToServe,
+  type StopTimer,
+  sleep,
+} from '../../../../node/index.ts'
 import { modelKey } from '../../http/index.ts'
 import type { CopyContext } from './context.ts'
 import { IncomingModel } from './incoming-model.ts'
@@ -73,7 +79,7 @@ export class ReceivedModels {
       askedAt: scheduler.now(),
     }
     this.followers.set(keyOf(peer, request.id), follower)
-    this.stopChecks ??= scheduler.every(CHECK_MS, () => this.check())
+    this.stopChecks ??= scheduler.every(ACCESS_CHECK_MS, () => this.check())
     return follower
   }
 
@@ -125,7 +131,7 @@ export class ReceivedModels {
     const user = context.transport.self
     return (
       (peer === user ? undefined : refusalToServe(context, 'files', peer, isOpen)) ??
-      barred(context, 'files', { user, owner: peerId(from) }, isOpen)
+      refusalByAdminOrder(context, 'files', { user, owner: peerId(from) }, isOpen)
     )
   }
 }

@@ -1,10 +1,16 @@
 /** The source's side of copies. An admin makes an offer, which lets one node read the files of one model and nothing else. */
 
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId } from '../../../../base/index.ts'
-import { barred, CHECK_MS, refusalToUse, type StopTimer, WANTED_MS } from '../../../../node/index.ts'
-import type { Served } from '../../../files/process/index.ts'
+import {
+  ACCESS_CHECK_MS,
+  KEEP_CONNECTED_MS,
+  refusalByAdminOrder,
+  refusalToUse,
+  type StopTimer,
+} from '../../../../node/index.ts'
+import type { ServedTreeAccess } from '../../../files/process/index.ts'
 import type { CopyContext } from './context.ts'
-import { refusalOfOthers } from './file-models.ts'
+import { explainUncopyableModel } from './file-models.ts'
 import { HOLD_OFFER, OFFER_MODEL, READ_RECIPE, type Recipe, SERVE_BLOB } from './messages.ts'
 import { Ollama } from './ollama.ts'
 import { readRecipe } from './ollama-store.ts'
@@ -52,7 +58,10 @@ export class SentModels {
       this.keep(keyOf(to, model), { by, to, recipe: await readRecipe(ollama, model, context.self) })
       return model
     }
-    const other = await refusalOfOthers(config, typed, { source: context.self, target: context.nameOf(to) })
+    const other = await explainUncopyableModel(config, typed, {
+      source: context.self,
+      target: context.nameOf(to),
+    })
     throw other ?? new CodedError('models.not_there', { node: context.self, model: typed })
   }
 
@@ -70,7 +79,7 @@ export class SentModels {
       })
     const ended = Promise.withResolvers<void>()
     void awakeDuring(ended.promise)
-    const stopChecks = scheduler.every(CHECK_MS, () => this.check(key))
+    const stopChecks = scheduler.every(ACCESS_CHECK_MS, () => this.check(key))
     this.offers.set(key, { ...made, expiresAt, served: new Set(), stopChecks, letSleep: ended.resolve })
   }
 
@@ -84,7 +93,7 @@ export class SentModels {
     return offer
   }
 
-  private async serve(to: PeerId, model: string, digest: string): Promise<Served> {
+  private async serve(to: PeerId, model: string, digest: string): Promise<ServedTreeAccess> {
     const { files, events, nameOf, self } = this.context
     const offer = this.renew(to, model)
     const blob = offer.recipe.blobs.find((one) => one.digest === digest)
@@ -109,7 +118,7 @@ export class SentModels {
     if (offer === undefined || scheduler.now() > offer.expiresAt) this.withdraw(key)
     // The offer is kept, so that the target's next request returns why its transfer ended.
     else if (this.refusal(offer, true) !== undefined) this.stopServing(offer)
-    else transport.want(offer.to, WANTED_MS)
+    else transport.want(offer.to, KEEP_CONNECTED_MS)
   }
 
   /** The local user may send a model even if model sharing is off. */
@@ -120,8 +129,8 @@ export class SentModels {
     if (!context.isSharing()) return new CodedError('models.not_shared', { node: context.self })
     if (!context.remote.remoteExecute) return new CodedError('switch.remote_off', { node: context.self })
     return (
-      barred(context, 'files', { user: by, owner }, isOpen) ??
-      barred(context, 'files', { user: to, owner }, isOpen)
+      refusalByAdminOrder(context, 'files', { user: by, owner }, isOpen) ??
+      refusalByAdminOrder(context, 'files', { user: to, owner }, isOpen)
     )
   }
 

@@ -9,8 +9,8 @@ import {
   toCodedError,
 } from '../../../../base/index.ts'
 import type { RunRequest } from '../../../../node/control/index.ts'
-import { type Candidate, canPass } from '../../../../placement/index.ts'
-import { commandWith, type HelperProgram, withHome } from '../../start-table.ts'
+import { type Candidate, isTransientReason } from '../../../../placement/index.ts'
+import { expandHomeInCommand, fillCommandPlaceholders, type HelperProgram } from '../../start-table.ts'
 import type { ModelsContext } from '../context.ts'
 import { HELPER_PORT } from './messages.ts'
 
@@ -112,7 +112,7 @@ async function judge(
   if (lacks.length === 0 && isServing) return { node, rank: SERVING_RANK }
   const onCpu = reasons.includes('gpu_missing') ? ['`helpers.gpus = 0` would use its CPU'] : []
   const text = [...lacks, ...conditions, ...onCpu].join(', and ')
-  const mayPass = lacks.length === 0 && reasons.every((reason) => canPass(reason as Reason))
+  const mayPass = lacks.length === 0 && reasons.every((reason) => isTransientReason(reason as Reason))
   return { node, rank: 0, against: { text, canPass: mayPass } }
 }
 
@@ -137,7 +137,7 @@ function requestFor(model: string, helpers: HelperProgram, { nodeId }: Candidate
   return {
     name: `helper ${model}`.slice(0, LIMITS.taskNameCharsMax),
     // The remote home folder's path is unknown here, but commands start in it, so `~` becomes `.`.
-    argv: commandWith(withHome(command, '.'), port),
+    argv: fillCommandPlaceholders(expandHomeInCommand(command, '.'), port),
     on: nodeId,
     demand,
     cwd: undefined,

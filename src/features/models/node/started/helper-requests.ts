@@ -1,7 +1,7 @@
 /** Answers the nodes whose servers want a helper on this machine, or have one. */
 
 import { CodedError, taskId } from '../../../../base/index.ts'
-import { barred } from '../../../../node/index.ts'
+import { refusalByAdminOrder } from '../../../../node/index.ts'
 import { listenScopeOf } from '../../../../os/index.ts'
 import type { ModelsContext } from '../context.ts'
 import type { OwnModels } from '../own-models.ts'
@@ -26,7 +26,7 @@ export function serveHelpers(context: ModelsContext, { own, isSharing }: Host): 
     const helper = own()?.helperFor(from, taskId(id))
     helper?.polled()
     if (starts.guestBeside(from) !== undefined) helper?.close()
-    const order = barred(context, 'models', { user: from, owner: context.transport.self }, false)
+    const order = refusalByAdminOrder(context, 'models', { user: from, owner: context.transport.self }, false)
     return {
       mustLeave: !isSharing() || order !== undefined || helper?.mustLeave === true,
       listens: helper === undefined ? ('not' as const) : await listenScopeOf(port),

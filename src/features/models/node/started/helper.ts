@@ -6,7 +6,7 @@ import { clientPortsOf } from '../../../../os/index.ts'
 import type { ForwardNotice } from '../../../forward/spec.ts'
 import type { HelperPlace } from './helper-choice.ts'
 import { POLL_HELPER } from './messages.ts'
-import { type Run, RunTask } from './run.ts'
+import { RunTask, type ServerRun } from './run.ts'
 
 const POLL_EVERY_MS = 500
 
@@ -24,7 +24,7 @@ export const addressesOf = (helpers: readonly Helper[]): string | undefined =>
 export const SERVER_ENV = { GGML_RPC_NO_COMM: '1' }
 
 /** Finds a helper without a connection. llama-server skips a helper with a different protocol version, and then runs on the CPU. */
-export async function firstUnused(helpers: readonly Helper[]): Promise<Helper | undefined> {
+export async function findUnusedHelper(helpers: readonly Helper[]): Promise<Helper | undefined> {
   const isUsed = async ({ localPort }: Helper): Promise<boolean> =>
     (await clientPortsOf(localPort)).length > 0
   // Checks twice, because reading the kernel's socket table can miss a row while other sockets open and close.
@@ -36,7 +36,7 @@ export async function firstUnused(helpers: readonly Helper[]): Promise<Helper | 
  * Starts a helper that stops when the run ends. Its exit is not awaited, because its machine may be gone.
  * @throws CodedError the cause of the end of the run
  */
-export async function startHelper(run: Run, place: HelperPlace): Promise<Helper> {
+export async function startHelper(run: ServerRun, place: HelperPlace): Promise<Helper> {
   const { node, port, request } = place
   const { rpc, scheduler, starts, self } = run.context
   const about = { model: run.model, node: self, helper: node.nodeId }

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { sleep } from '../../../../node/index.ts'
 import { serverToStop } from '../../../../placement/index.ts'
 import type { StartContext } from './context.ts'
-import type { Run } from './run.ts'
+import type { ServerRun } from './run.ts'
 
 /** The rest is for the contexts of the models, and for other programs. */
 const SHARE_OF_MACHINE = 0.75
@@ -14,11 +14,11 @@ const TURN_CHECK_MS = 50
 const PAUSE_MS = 250
 
 interface Holder {
-  readonly run: Run
+  readonly run: ServerRun
   readonly mib: number
 }
 
-export class MemoryTurns {
+export class ServerMemoryQueue {
   /** The setting `models.memory`. */
   budgetMib: number | undefined
   private readonly memory: StartContext['memory']
@@ -52,7 +52,7 @@ export class MemoryTurns {
     await Promise.race([this.line, ending])
   }
 
-  private nextToStop(mib: number): Run | undefined {
+  private nextToStop(mib: number): ServerRun | undefined {
     const { totalMib, freeMib } = this.memory()
     const running = [...this.holders].map(({ run, mib }) => ({
       run,

@@ -4,10 +4,10 @@ import { once } from 'node:events'
 import { mkdir, readdir, rename, rmdir, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
-import { CodedError, describeFileError, MiB, sizeText } from '../../../../base/index.ts'
+import { CodedError, describeFileError, formatSize, MiB } from '../../../../base/index.ts'
 import type { CopyNotice } from '../../../files/spec.ts'
 import type { RemoteFile } from '../../start-table.ts'
-import type { Run } from './run.ts'
+import type { ServerRun } from './run.ts'
 
 const pathHere = (typed: string): string => resolve(homedir(), typed.replace(/^~(?=\/)/, '.'))
 
@@ -24,7 +24,7 @@ const isMissing = (path: string): Promise<boolean> =>
 const fetching = new Map<string, Promise<unknown>>()
 
 /** Copies a remote file or folder to the same path on this machine, unless it already exists. @throws CodedError `models.not_fetched` */
-export async function fetchOnce(run: Run, file: RemoteFile): Promise<void> {
+export async function fetchOnce(run: ServerRun, file: RemoteFile): Promise<void> {
   const path = pathHere(file.path)
   if (!(await isMissing(path))) return
   run.enter('fetching', `${file.node}:${file.path}`)
@@ -40,14 +40,14 @@ export async function fetchOnce(run: Run, file: RemoteFile): Promise<void> {
 }
 
 /** Downloads into a staging folder and renames when complete. A retry resumes in the same staging folder. */
-async function fetchTo(run: Run, file: RemoteFile, path: string): Promise<void> {
+async function fetchTo(run: ServerRun, file: RemoteFile, path: string): Promise<void> {
   const { starts, self, awakeDuring } = run.context
   const staging = join(dirname(path), `.${basename(path)}.fetching`)
   const source = `${file.node}:${file.path}`
   const report = async (notice: CopyNotice): Promise<void> => {
     if (notice.type === 'waiting') run.detail = `${source}, which cannot be reached now`
     if (notice.type === 'progress')
-      run.detail = `${source}, ${sizeText(notice.bytes)} of ${sizeText(notice.bytesTotal)}`
+      run.detail = `${source}, ${formatSize(notice.bytes)} of ${formatSize(notice.bytesTotal)}`
   }
   try {
     if (file.node.toLowerCase() === self) throw new CodedError('files.absent', { node: self, path })

@@ -11,7 +11,7 @@ const READY_CHECK_MS = 100
 /** Long enough for an idle model to be evicted. After this time, the request goes to another server or is retried. */
 const QUEUED_MS = 10_000
 
-export class Run {
+export class ServerRun {
   /** `preparing`: nothing has changed that other nodes need to know. `waiting`: other servers hold the memory that this one needs. */
   stage: 'preparing' | 'fetching' | 'waiting' | 'starting' | 'ready' = 'preparing'
   /** Human-readable details of the stage. */
@@ -51,7 +51,7 @@ export class Run {
     return this.endingHelpers.signal
   }
 
-  enter(stage: Run['stage'], detail?: string): void {
+  enter(stage: ServerRun['stage'], detail?: string): void {
     const now = this.context.scheduler.now()
     this.signal.throwIfAborted()
     if (stage === 'ready') this.turnEndsAt = now + (now - this.enteredAt)
@@ -92,10 +92,10 @@ export class RunTask {
   /** Resolves when nothing of the task is left. Never rejects. */
   readonly done: Promise<void>
   private state: 'placing' | 'queued' | 'running' = 'placing'
-  private readonly run: Run
+  private readonly run: ServerRun
   private readonly helper: HelperPlace | undefined
 
-  constructor(run: Run, request: RunRequest, helper?: HelperPlace) {
+  constructor(run: ServerRun, request: RunRequest, helper?: HelperPlace) {
     this.run = run
     this.helper = helper
     this.done = run.context.starts

@@ -9,31 +9,31 @@ import { CodedError, LIMITS, MiB, type Resources, type TaskId, toCodedError } fr
 import { blockerOf } from '../../../../membership/index.ts'
 import type { StopTimer } from '../../../../node/index.ts'
 import { type Cancel, freePort, ModelServer, type ServerModel } from '../../http/index.ts'
-import { commandWith, type StartedModel, withHome } from '../../start-table.ts'
+import { expandHomeInCommand, fillCommandPlaceholders, type StartedModel } from '../../start-table.ts'
 import type { ModelsContext } from '../context.ts'
 import { OwnServer } from '../own-server.ts'
-import { addressesOf, firstUnused, type Helper, SERVER_ENV, startHelper } from './helper.ts'
+import { addressesOf, findUnusedHelper, type Helper, SERVER_ENV, startHelper } from './helper.ts'
 import { placeHelpers } from './helper-choice.ts'
-import type { MemoryTurns } from './memory-turns.ts'
+import type { ServerMemoryQueue } from './memory-turns.ts'
 import { fetchOnce, missingWeights, weightsMib } from './model-files.ts'
-import { Run, RunTask } from './run.ts'
+import { RunTask, ServerRun } from './run.ts'
 
 const ORDERS_CHECK_MS = 1000
 
 export class StartedServer extends OwnServer {
   readonly canUnload = true
   private model: StartedModel
-  private readonly turns: MemoryTurns
-  private run: Run | undefined
+  private readonly turns: ServerMemoryQueue
+  private run: ServerRun | undefined
   /** Maps each open request to the run that serves it. */
-  private readonly runs = new Map<Cancel, Run>()
+  private readonly runs = new Map<Cancel, ServerRun>()
   private readonly failedHelpers = new Set<string>()
   /** Why the last run has failed, or could not begin. */
   private failure: string | undefined
   private stopIdleTimer: StopTimer | undefined
   private isClosed = false
 
-  constructor(context: ModelsContext, model: StartedModel, turns: MemoryTurns, onChange: () => void) {
+  constructor(context: ModelsContext, model: StartedModel, turns: ServerMemoryQueue, onChange: () => void) {
     super(context, model.name, onChange)
     this.model = model
     this.turns = turns
@@ -44,7 +44,7 @@ export class StartedServer extends OwnServer {
   }
 
   private get command(): readonly string[] {
-    return withHome(this.model.command, homedir())
+    return expandHomeInCommand(this.model.command, homedir())
   }
 
   /** A server that is ready finishes its requests with the earlier settings. One that is still starting is restarted. */
@@ -170,7 +170,7 @@ export class StartedServer extends OwnServer {
     while (this.run?.isLeaving) await cancel.race(this.run.ended.promise)
     if (this.isClosed) throw this.refusal('its server was stopped')
     if (this.run === undefined) {
-      this.run = new Run(this.context, this.id, this.onChange)
+      this.run = new ServerRun(this.context, this.id, this.onChange)
       void this.execute(this.run)
     }
     this.runs.set(cancel, this.run)
@@ -187,7 +187,7 @@ export class StartedServer extends OwnServer {
   }
 
   /** Resolves when nothing of the server is left on this machine. Never rejects. */
-  private async execute(run: Run): Promise<void> {
+  private async execute(run: ServerRun): Promise<void> {
     const { scheduler, adminState, transport } = this.context
     // Stop the server on a drain, which would otherwise keep waiting for its task.
     const stopChecks = scheduler.every(ORDERS_CHECK_MS, () => {
@@ -203,7 +203,7 @@ export class StartedServer extends OwnServer {
       run.signal.throwIfAborted()
       run.task = new RunTask(run, {
         name: `model ${this.id}`.slice(0, LIMITS.taskNameCharsMax),
-        argv: commandWith(this.command, port, addressesOf(helpers)),
+        argv: fillCommandPlaceholders(this.command, port, addressesOf(helpers)),
         on: this.context.self,
         demand: { resources: this.task.needs },
         // Without an alias, llama-server names the model in its answers by file path, which clients cannot request.
@@ -212,7 +212,7 @@ export class StartedServer extends OwnServer {
         timeoutMs: undefined,
       })
       await run.task.untilReady(() => server.isReady(), port)
-      const unused = await firstUnused(helpers)
+      const unused = await findUnusedHelper(helpers)
       const places = (unused ? [unused] : helpers).map(({ place }) => place.node.nodeId).join(', ')
       if (unused !== undefined)
         run.task.fail(
@@ -240,7 +240,7 @@ export class StartedServer extends OwnServer {
   }
 
   /** Gets the files, the memory and the helpers. */
-  private async prepare(run: Run): Promise<readonly Helper[]> {
+  private async prepare(run: ServerRun): Promise<readonly Helper[]> {
     const { fetch = [], helpers, memoryMib } = this.model
     const [command, folder] = [this.command, this.context.starts.folder()]
     for (const file of fetch) await fetchOnce(run, file)

@@ -1,13 +1,13 @@
 /** `populi apply`: shows how the mesh differs from a file, and changes it when asked to. */
 
 import { CodedError, commandLine, LIMITS, present } from '../../../../base/index.ts'
-import { durationText as duration } from '../../../../base/values/index.ts'
-import { type Cli, refuseForOlderNode, sayUnreplaced } from '../../../../cli/index.ts'
+import { formatDuration as duration } from '../../../../base/values/index.ts'
+import { type Cli, checkNodeSupportsRequest, warnAboutUnreplacedPaths } from '../../../../cli/index.ts'
 import { type Colour, type Paint, printable } from '../../../../cli/render/index.ts'
 import type { Client } from '../../../../node/control/index.ts'
 import { SCHEDULE_CALLS, type SchedulePlanView, type SchedulesView, type ScheduleView } from '../../spec.ts'
 import { cronWarning } from '../../timetable.ts'
-import { unheardText } from '../render.ts'
+import { formatUndeliveredChange } from '../render.ts'
 import type { WantedSchedule } from './read-mesh-file.ts'
 
 export interface ApplyOptions {
@@ -28,7 +28,7 @@ export async function apply(
   wanted: readonly WantedSchedule[],
   { yes = false, prune = false }: ApplyOptions,
 ): Promise<Applied> {
-  for (const { settings } of wanted) await refuseForOlderNode(cli, settings)
+  for (const { settings } of wanted) await checkNodeSupportsRequest(cli, settings)
   const changes = await changesFor(cli.clientOf(SCHEDULE_CALLS), wanted, prune)
   const schedules = changes.map(differenceOf)
   if (!cli.json)
@@ -36,7 +36,7 @@ export async function apply(
   for (const change of changes) {
     if (!('wanted' in change)) continue
     const { name, settings, paused } = change.wanted
-    await sayUnreplaced(cli, settings, name)
+    await warnAboutUnreplacedPaths(cli, settings, name)
     const warning = cli.json ? undefined : cronWarning(change.plan.settings.cron)
     if (warning !== undefined) await cli.say(`populi: warning: ${printable(`${name}: ${warning}`)}\n`)
     if (!cli.json && paused === undefined && change.before?.paused === true)
@@ -46,7 +46,7 @@ export async function apply(
   return { changes: changes.filter(isDue).length, applied: yes, schedules }
 }
 
-export function appliedText({ changes, applied }: Applied): string {
+export function formatApplyResult({ changes, applied }: Applied): string {
   if (changes === 0) return 'There is nothing to change.\n'
   const counted = changes === 1 ? '1 schedule' : `${changes} schedules`
   if (applied) return `${counted} ${changes === 1 ? 'was' : 'were'} changed.\n`
@@ -110,7 +110,7 @@ async function makeChanges(cli: Cli, changes: readonly Change[]): Promise<void> 
       })
     })
     if (unheardBy !== undefined && !cli.json)
-      await cli.say(`populi: ${unheardText(change.name, unheardBy)}\n`)
+      await cli.say(`populi: ${formatUndeliveredChange(change.name, unheardBy)}\n`)
   }
 }
 

@@ -3,12 +3,17 @@
 import { lstatSync, mkdirSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { CodedError, describeFileError, hasLimits, toCodedError } from '../../../../base/index.ts'
-import { type Cli, DEV_PROFILE, devDataDirectory, logOf } from '../../../../cli/index.ts'
+import { type Cli, DEV_PROFILE, devDataDirectory, nodeLogPath } from '../../../../cli/index.ts'
 import { printable } from '../../../../cli/render/index.ts'
-import { type ConfigFlags, replaceFile, SETTINGS, settingsToKeep } from '../../../../node/config/index.ts'
+import {
+  type ConfigFlags,
+  prepareInitialSettings,
+  replaceFile,
+  SETTINGS,
+} from '../../../../node/config/index.ts'
 import { REACTIONS_CALLS } from '../../../reactions/spec.ts'
 import { SECRET_CALLS } from '../../../secrets/spec.ts'
-import { type GivenSchedule, SCHEDULE_CALLS } from '../../spec.ts'
+import { SCHEDULE_CALLS, type ScheduleInput } from '../../spec.ts'
 import { apply } from './apply.ts'
 import type { MeshFile, WantedSchedule } from './read-mesh-file.ts'
 
@@ -18,7 +23,7 @@ const GROUP_AND_OTHER_BITS = 0o077
 /** The dev node connects to no peers, and leaves the default ports to the machine's real node. */
 const OFFLINE: ConfigFlags = { meshEnabled: false, peerPort: 0, facadePort: 0, facadeLegacy: false }
 
-export async function dev(cli: Cli, file: MeshFile): Promise<void> {
+export async function startDevMesh(cli: Cli, file: MeshFile): Promise<void> {
   const dataDir = devDataDirectory(file.folder)
   cli.dataDir = dataDir
   const paths = prepareFolder(cli, file)
@@ -71,7 +76,7 @@ function prepareFolder(
 
 async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
   const { dataDir, deps, io } = cli
-  settingsToKeep(dataDir, settings, cli.features)()
+  prepareInitialSettings(dataDir, settings, cli.features)()
   if (await succeeds(cli.clientOf(REACTIONS_CALLS).reactions({ does: 'reload' }), 'node.not_running')) return
   await succeeds(deps.init({ dataDir, nodeId: DEV_PROFILE }), 'store.exists')
   // Drops environment variables meant for the real node, which would override the dev node's settings.
@@ -80,14 +85,14 @@ async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
   )
   // Commands inherit the data directory, so a script that calls populi stays in this mesh.
   const env = { ...Object.fromEntries(kept), POPULI_DATA_DIR: dataDir }
-  await deps.startDetached(['up', '--json', '--data-dir', dataDir], logOf(dataDir), cli.untilEnd, env)
+  await deps.startDetached(['up', '--json', '--data-dir', dataDir], nodeLogPath(dataDir), cli.untilEnd, env)
 }
 
 /** The dev node has its own secret store, so that a test run does not use real tokens by mistake. */
 async function secretsHere(
   cli: Cli,
   { name, settings }: WantedSchedule,
-): Promise<Pick<GivenSchedule, 'on' | 'secrets'>> {
+): Promise<Pick<ScheduleInput, 'on' | 'secrets'>> {
   if (settings.secrets === undefined) return { on: undefined }
   const stored = (await cli.clientOf(SECRET_CALLS).secrets()).map((secret) => secret.name)
   const missing = Object.keys(settings.secrets).find((secret) => !stored.includes(secret))

@@ -5,18 +5,18 @@ import { Command } from 'commander'
 import { type CodedError, LIMITS } from '../../../../base/index.ts'
 import { pathNameKind, pathVariable, Refused, switchKind, textKind } from '../../../../base/values/index.ts'
 import { absolutePath, type Cli, startsInNamedPath } from '../../../../cli/index.ts'
-import { type GivenSchedule, SCHEDULE_NAME } from '../../spec.ts'
+import { SCHEDULE_NAME, type ScheduleInput } from '../../spec.ts'
 import { CRON, ZONE } from '../../timetable.ts'
 import { firstAbsolutePath } from '../absolute-paths.ts'
-import { addScheduleOptions, type ScheduleOptions, scheduleOf } from '../schedule-options.ts'
-import { Section } from './section.ts'
+import { addScheduleOptions, buildScheduleFromOptions, type ScheduleOptions } from '../schedule-options.ts'
+import { MeshFileSection } from './section.ts'
 
 export interface WantedSchedule {
   readonly name: string
-  readonly settings: GivenSchedule
+  readonly settings: ScheduleInput
   /** If `undefined`, a manually paused schedule stays paused. */
   readonly paused: boolean | undefined
-  readonly section: Section
+  readonly section: MeshFileSection
 }
 
 export interface MeshFile {
@@ -33,7 +33,7 @@ const HEADER = '[schedules.NAME]'
 /** @throws CodedError `apply.*`, `input.not_text`, `limit.exceeded` */
 export function readMeshFile(cli: Pick<Cli, 'io' | 'taskOptions'>, file = 'mesh.toml'): MeshFile {
   const path = absolutePath(cli.io, file)
-  const top = Section.ofFile(path)
+  const top = MeshFileSection.ofFile(path)
   if ('paths' in top.table)
     throw top.flaw(
       '[paths] belongs in the populi.toml of each machine; `populi dev` uses [dev.paths]',
@@ -68,9 +68,9 @@ export function readMeshFile(cli: Pick<Cli, 'io' | 'taskOptions'>, file = 'mesh.
 
 function settingsIn(
   cli: Pick<Cli, 'io' | 'taskOptions'>,
-  section: Section,
+  section: MeshFileSection,
   zoneOfFile: string | undefined,
-): GivenSchedule {
+): ScheduleInput {
   const flags = addScheduleOptions(cli, new Command()).options
   const { table, values } = section.allow(['command', ...flags.map((flag) => flag.name()), 'paused'])
   const cron = section.required('cron', CRON)
@@ -92,7 +92,7 @@ function settingsIn(
       `invalid cwd "${cwd}": expected @NAME or @NAME/folder, beside a line path = "NAME"`,
       'cwd',
     )
-  const settings = scheduleOf(cli, options, commandIn(section, path))
+  const settings = buildScheduleFromOptions(cli, options, commandIn(section, path))
   // Absolute paths are refused even with `on`, because `populi dev` ignores `on`.
   const found = options.absolutePaths === true ? undefined : firstAbsolutePath(settings)
   if (found === undefined) return settings
@@ -102,7 +102,7 @@ function settingsIn(
   )
 }
 
-function commandIn(section: Section, paths: readonly string[]): readonly string[] {
+function commandIn(section: MeshFileSection, paths: readonly string[]): readonly string[] {
   const { command = [] } = section.table
   const words = section.values.texts('command', command)
   for (const word of [command].flat()) section.values.checkPoint('command', word)
@@ -112,10 +112,10 @@ function commandIn(section: Section, paths: readonly string[]): readonly string[
       'command is missing: expected a line for the shell, or a list such as ["program", "argument"]',
       'command',
     )
-  return Array.isArray(command) ? words : ['sh', '-c', shellLine(first, paths)]
+  return Array.isArray(command) ? words : ['sh', '-c', expandNamedPathsForShell(first, paths)]
 }
 
-function devPathsIn(top: Section): MeshFile['devPaths'] {
+function devPathsIn(top: MeshFileSection): MeshFile['devPaths'] {
   const section = top.inner('dev', '[dev.paths]').allow(['paths']).inner('paths', '[dev.paths]')
   return new Map(
     Object.keys(section.table).map((key) => {
@@ -132,7 +132,7 @@ const SHELL_PART =
   /(?<=^|\s)#.*|'[^']*'|"(?:[^"\\]|\\[\s\S])*"|\\.|(?<=^|[\s=<>(|;&])@([\w-]+)(?=$|[\s/:<>)|;&])/g
 
 /** Replaces `@NAME` with a shell variable, so that spaces and quotes in the path stay literal. Like `~`, a quoted name is not expanded. */
-export const shellLine = (line: string, names: readonly string[]): string =>
+export const expandNamedPathsForShell = (line: string, names: readonly string[]): string =>
   line.replace(SHELL_PART, (whole, name: string | undefined) =>
     name !== undefined && names.includes(name) ? `"$${pathVariable(name)}"` : whole,
   )

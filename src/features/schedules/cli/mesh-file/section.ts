@@ -1,13 +1,13 @@
 /** One table of `mesh.toml`. Its errors name the line. */
 
 import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
-import { nearest, type ValueKind, valueFrom } from '../../../../base/values/index.ts'
+import { findClosestWord, parseValueOrThrow, type ValueKind } from '../../../../base/values/index.ts'
 import { OptionValues } from '../../../../cli/index.ts'
 import { lineOfKey, parseToml, readTextFile } from '../../../../node/text-files/index.ts'
 
 type Table = Readonly<Record<string, unknown>>
 
-export class Section {
+export class MeshFileSection {
   readonly table: Table
   readonly values: OptionValues = new OptionValues((key, got, accepts) =>
     this.flaw(`invalid ${key} "${got}": expected ${accepts}`, ...key.split('.')),
@@ -15,14 +15,14 @@ export class Section {
   private readonly file: { readonly path: string; readonly text: string }
   private readonly keys: readonly string[]
 
-  private constructor(file: Section['file'], keys: readonly string[], table: Table) {
+  private constructor(file: MeshFileSection['file'], keys: readonly string[], table: Table) {
     this.file = file
     this.keys = keys
     this.table = table
   }
 
   /** @throws CodedError `apply.*`, `input.not_text`, `limit.exceeded` */
-  static ofFile(path: string): Section {
+  static ofFile(path: string): MeshFileSection {
     // A shell would treat the carriage return of a Windows line ending as part of the last word.
     const text = textOf(path).replaceAll('\r\n', '\n')
     // The error does not quote the line, which may contain the value of an environment variable.
@@ -30,7 +30,7 @@ export class Section {
       const flaw = `expected ${expected ?? 'TOML with straight quotes around texts, such as cron = "@daily"'} (${why})`
       return new CodedError('apply.invalid', { where: `${path}:${line}`, flaw })
     })
-    return new Section({ path, text }, [], table)
+    return new MeshFileSection({ path, text }, [], table)
   }
 
   /** Such as `/home/ada/fleet/mesh.toml:12`. */
@@ -45,7 +45,7 @@ export class Section {
   allow(known: readonly string[]): this {
     const unknown = Object.keys(this.table).find((key) => !known.includes(key))
     if (unknown === undefined) return this
-    const meant = nearest(unknown, known)
+    const meant = findClosestWord(unknown, known)
     const advice = meant === undefined ? `expected one of ${known.join(', ')}` : `did you mean ${meant}?`
     throw this.flaw(`unknown key ${unknown}: ${advice}`, unknown)
   }
@@ -56,15 +56,15 @@ export class Section {
 
   required<Value>(key: string, kind: ValueKind<Value>): Value {
     if (!Object.hasOwn(this.table, key)) throw this.flaw(`${key} is missing: expected ${kind.accepts}`)
-    return this.values.accepted(key, () => valueFrom(kind, key, this.table[key]))
+    return this.values.accepted(key, () => parseValueOrThrow(kind, key, this.table[key]))
   }
 
   /** A missing table is treated as empty. @param header the expected table header, for the error message. */
-  inner(key: string, header: string): Section {
+  inner(key: string, header: string): MeshFileSection {
     const table = this.table[key] ?? {}
     if (typeof table !== 'object' || Array.isArray(table) || table instanceof Date)
       throw this.flaw(`invalid ${key}: expected a table that begins with the line ${header}`, key)
-    return new Section(this.file, [...this.keys, key], { ...table })
+    return new MeshFileSection(this.file, [...this.keys, key], { ...table })
   }
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { refusalOfOthers } from '../../../../../src/features/models/node/copy/file-models.ts'
+import { explainUncopyableModel } from '../../../../../src/features/models/node/copy/file-models.ts'
 import type { ModelsConfig } from '../../../../../src/features/models/settings.ts'
 
 it.each([
@@ -12,5 +12,5 @@ it.each([
 ])('a server that the node starts with %j', async (args, hint) => {
   const config = { servers: [], start: [{ name: 'a', command: ['llama-server', ...args] }] }
   const ends = { source: 'desk', target: 'attic' }
-  expect((await refusalOfOthers(config as unknown as ModelsConfig, 'A', ends))?.hint).toContain(hint)
+  expect((await explainUncopyableModel(config as unknown as ModelsConfig, 'A', ends))?.hint).toContain(hint)
 })
