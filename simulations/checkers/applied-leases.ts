@@ -1,7 +1,7 @@
 /**
  * The leases as the replicated log made them. Each entry is taken from the node that applied it first. This is a model
  * for several checkers and no checker itself. The suite updates it *after* the checkers have seen an observation;
- * `isUpdate` tells them whether an entry is applied for the first time.
+ * `isFirstApply` tells them whether an entry is applied for the first time.
  *
  * Each log of the run has its own leases (`takeovers.ts`). A takeover begins with those of the copy that took over.
  */
@@ -44,7 +44,7 @@ export class AppliedLeases implements Observer {
   }
 
   /** Whether this is the first application of its entry. */
-  isUpdate({ index, node }: LeaseEvent): boolean {
+  isFirstApply({ index, node }: LeaseEvent): boolean {
     const { lastIndex, lastNode } = this.logOf(index)
     return index > lastIndex || (index === lastIndex && node === lastNode)
   }
@@ -102,7 +102,7 @@ export class AppliedLeases implements Observer {
   }
 
   private take(event: LeaseEvent): boolean {
-    if (!this.isUpdate(event)) return false
+    if (!this.isFirstApply(event)) return false
     const log = this.logOf(event.index)
     log.lastIndex = event.index
     log.lastNode = event.node

@@ -54,7 +54,7 @@ export class ExpelledLeases implements Checker {
         this.revoked.add(observation.leaseId)
         return
       case 'lease-ended':
-        if (observation.how === 'expired' && this.leases.isUpdate(observation)) this.expired(observation)
+        if (observation.how === 'expired' && this.leases.isFirstApply(observation)) this.expired(observation)
         return
       default:
         return

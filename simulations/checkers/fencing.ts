@@ -50,10 +50,10 @@ export class Fencing implements Checker {
       case 'took-over':
         return this.tookOver(observation)
       case 'lease-granted':
-        if (this.leases.isUpdate(observation)) this.granted(observation)
+        if (this.leases.isFirstApply(observation)) this.granted(observation)
         return
       case 'lease-renewed':
-        if (this.leases.isUpdate(observation)) this.renewed(observation)
+        if (this.leases.isFirstApply(observation)) this.renewed(observation)
         return
       case 'op-invoked': {
         const { call, client, op, node } = observation

@@ -96,10 +96,10 @@ export class Linearizability implements Checker {
       case 'op-lost':
         return this.settle(observation, undefined)
       case 'lease-granted':
-        if (this.leases.isUpdate(observation)) this.granted(observation)
+        if (this.leases.isFirstApply(observation)) this.granted(observation)
         return
       case 'lease-ended':
-        if (observation.how === 'expired' && this.leases.isUpdate(observation)) this.expired(observation)
+        if (observation.how === 'expired' && this.leases.isFirstApply(observation)) this.expired(observation)
         return
       default:
         return

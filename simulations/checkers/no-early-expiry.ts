@@ -66,13 +66,13 @@ export class NoEarlyExpiry implements Checker {
   observe(observation: Observation): void {
     switch (observation.type) {
       case 'lease-granted':
-        if (this.leases.isUpdate(observation)) this.granted(observation)
+        if (this.leases.isFirstApply(observation)) this.granted(observation)
         return
       case 'lease-renewed':
-        if (this.leases.isUpdate(observation)) this.restart(observation)
+        if (this.leases.isFirstApply(observation)) this.restart(observation)
         return
       case 'lease-ended':
-        if (observation.how === 'expired' && this.leases.isUpdate(observation)) this.expired(observation)
+        if (observation.how === 'expired' && this.leases.isFirstApply(observation)) this.expired(observation)
         return
       case 'op-invoked':
         return this.invoked(observation)

@@ -48,7 +48,7 @@ export class SingleOwner implements Checker {
       case 'lease-renewed':
         return this.renewed(observation)
       case 'lease-ended':
-        if (this.leases.isUpdate(observation)) this.leaseEnds(observation)
+        if (this.leases.isFirstApply(observation)) this.leaseEnds(observation)
         return
       default:
         return

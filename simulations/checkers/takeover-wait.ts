@@ -29,7 +29,7 @@ export class TakeoverWait implements Checker {
       if (waitMs > 0 && !this.waits(this.takeovers.logAt(node)))
         this.report(`leads after its takeover without waiting for ${waitMs} ms`, node, atMs)
     }
-    if (observation.type === 'lease-granted' && this.leases.isUpdate(observation)) {
+    if (observation.type === 'lease-granted' && this.leases.isFirstApply(observation)) {
       const { node, key, index, atMs } = observation
       if (!key.startsWith('task:') && this.waits(index))
         this.report(`grants ${key}, although it waits for leases from before the takeover`, node, atMs)

@@ -221,7 +221,7 @@ export const REASONS = {
     'update populi on the node',
   ),
   option_unmet: reason(
-    'the node cannot provide what an option of the task asks for',
+    'the node does not have what an option of the task asks for',
     '`populi run --dry-run` names the option',
   ),
   label_missing: reason(

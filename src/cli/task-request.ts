@@ -77,6 +77,7 @@ export function buildRequest(
     cwd: cwd === undefined || startsInNamedPath(options) ? cwd : absolutePath(io, cwd),
     env: plainVariables(options),
     on: undefined,
+    fallback: undefined,
     timeoutMs: undefined,
     demand: {},
     ...(machines > 1 && { machines }),

@@ -104,7 +104,8 @@ export class Listener {
   /** Charges a large response to the memory budget until the client has read it. */
   private withinSpace(reply: Reply, response: ServerResponse): Reply {
     const chars = reply.body?.length ?? 0
-    if (chars < LARGE_ANSWER_CHARS) return reply
+    // After `close`, nothing would give the budget back.
+    if (chars < LARGE_ANSWER_CHARS || response.closed) return reply
     if (!this.parts.budget.take(chars)) return refusalReply(REFUSALS.notNow)
     response.once('close', () => this.parts.budget.giveBack(chars))
     return reply

@@ -5,6 +5,7 @@ import {
   type NodeId,
   type PeerId,
   type Reason,
+  TASK_STATES,
   type TaskId,
   type UnixMs,
 } from '../base/index.ts'
@@ -18,17 +19,6 @@ import { decodeRecord, encodeRecord } from './record-codec.ts'
 import { runChangeSchema } from './run-states.ts'
 import { groupMembersSchema, workSchema } from './work.ts'
 
-const TASK_STATES = [
-  'queued',
-  'placing',
-  'leasing',
-  'offered',
-  'running',
-  'fallback',
-  'completed',
-  'failed',
-  'cancelled',
-] as const
 export type TaskState = (typeof TASK_STATES)[number]
 
 const FALLBACKS = ['local', 'none', 'wait'] as const

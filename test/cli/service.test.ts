@@ -65,6 +65,19 @@ test('restart gives the node no new tasks until it is back', async () => {
   expect(control.ordered).toEqual([])
 })
 
+test('restart waits for the tasks of a node that is in maintenance already, and leaves it there', async () => {
+  const control = idle()
+  let runningTasks = 1
+  control.nodes = async () =>
+    NODES.map((node) => ({ ...node, runningTasks, orders: { ...node.orders, maintenance: true } }))
+  control.pause = async () => {
+    runningTasks = 0
+  }
+  const service = new FakeService({})
+  await cli(['service', 'restart', ...HERE], { control, deps: { service } })
+  expect([runningTasks, service.calls.at(-1), control.ordered]).toEqual([0, 'restart', []])
+})
+
 test('Ctrl-C while tasks finish: the node goes on as before', async () => {
   const control = idle()
   const waits = Promise.withResolvers<void>()

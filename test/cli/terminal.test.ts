@@ -49,6 +49,7 @@ function window(streams: LocalTerminal['streams'], keys?: AsyncIterable<Uint8Arr
 test('shell: a login shell on that machine, with the window of this one, which is restored at the end', async () => {
   const { state, terminal } = window(['stdin', 'stdout', 'stderr'])
   const control = new FakeControl()
+  Object.assign(control, { plan: async () => ({ node: 'attic', nodes: [] }), gpus: async () => [] })
   control.onRun = async (_, report) => {
     await report(stateEvent({ state: 'queued' }))
     state.resize({ columns: 70, rows: 20 })

@@ -59,7 +59,10 @@ export function addDrain(cli: Cli, program: Command): void {
 }
 
 /** @throws CodedError `drain.unfinished`, `drain.ended_tasks` */
-export async function untilDrained(cli: Cli, order: OrderView): Promise<void> {
+export async function untilDrained(
+  cli: Cli,
+  order: Pick<OrderView, 'node' | 'drainDeadlineUnixMs' | 'confirmed'>,
+): Promise<void> {
   const { node: name, drainDeadlineUnixMs, confirmed = [] } = order
   let said = ''
   let before: NodeView | undefined

@@ -172,7 +172,8 @@ async function finishWork<Result>(
 ): Promise<Result | undefined> {
   const client = cli.deps.connect(dataDir, CORE_CALLS)
   const self = (await client.nodes()).find((node) => node.self)
-  if (self === undefined || self.orders.maintenance) return work()
+  if (self === undefined) return work()
+  const wasInMaintenance = self.orders.maintenance
   const order: OrderRequest = {
     node: self.nodeId,
     field: 'maintenance',
@@ -181,7 +182,9 @@ async function finishWork<Result>(
     until: undefined,
     drainMs: undefined,
   }
-  const given = await client.order(order)
+  const given = wasInMaintenance
+    ? { node: self.nodeId, drainDeadlineUnixMs: undefined }
+    : await client.order(order)
   const interrupted = Promise.withResolvers<number>()
   const release = cli.io.onInterrupt((signal) => interrupted.resolve(exitCodeOfSignal(signal)))
   try {
@@ -192,7 +195,8 @@ async function finishWork<Result>(
     return undefined
   } finally {
     release()
-    await client.order({ ...order, on: false, reason: undefined }).catch(() => sayHeld(cli, self.nodeId))
+    if (!wasInMaintenance)
+      await client.order({ ...order, on: false, reason: undefined }).catch(() => sayHeld(cli, self.nodeId))
   }
 }
 

@@ -94,7 +94,6 @@ export {
   runRequestSchema,
   secretName,
   secretValue,
-  TASK_STATES,
   type TaskDetailView,
   type TaskState,
   type TaskView,

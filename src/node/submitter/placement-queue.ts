@@ -391,7 +391,7 @@ export class PlacementQueue {
               .all('filter')
               .flatMap((filter) => filter(resources, record) ?? [])
               .join('; ')
-          : `populi there does not know the option ${unknown}`
+          : `its version does not know the option ${unknown}`
       return why === '' ? [] : [[peer, why] as const]
     })
     return { ...task, rejected: new Map(rejected) }

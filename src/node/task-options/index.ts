@@ -14,7 +14,6 @@ export {
   findUsedOptions,
   isTakenBy,
   optionName,
-  readField,
   requiredFeature,
   type TaskEntry,
   type TaskOption,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../src/base/index.ts'
-import { TASK_STATES } from '../../../src/node/control/index.ts'
+import { TASK_STATES } from '../../../src/base/index.ts'
 import { stateText } from '../../../src/node/submitter/explaining.ts'
 import { newAttempt } from '../../../src/task/task-record.ts'
 import { newRecord, WORKER } from '../../task/support.ts'

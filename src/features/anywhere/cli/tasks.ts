@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { commandLine, LIMITS, unixMs } from '../../../base/index.ts'
+import { commandLine, LIMITS, TASK_STATES, unixMs } from '../../../base/index.ts'
 import {
   addCommand,
   type Cli,
@@ -18,13 +18,7 @@ import {
   renderTable,
   stateColour,
 } from '../../../cli/render/index.ts'
-import {
-  TASK_STATES,
-  type TaskPage,
-  type TaskQuery,
-  type TaskState,
-  type TaskView,
-} from '../../../node/control/index.ts'
+import type { TaskPage, TaskQuery, TaskState, TaskView } from '../../../node/control/index.ts'
 import { newestFirst, pageOf } from '../listing.ts'
 import { ANYWHERE_CALLS } from '../spec.ts'
 import { ignoreUnknownCallError } from './find-task.ts'

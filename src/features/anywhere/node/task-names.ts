@@ -1,13 +1,12 @@
 /** Resolves `last`, a name or an id prefix to a task. */
 
-import { CodedError, type TaskId } from '../../../base/index.ts'
-import {
-  TASK_STATES,
-  type TaskNameRequest,
-  type TaskPage,
-  type TaskQuery,
-  type TaskView,
-  type UnqueriedNode,
+import { CodedError, TASK_STATES, type TaskId } from '../../../base/index.ts'
+import type {
+  TaskNameRequest,
+  TaskPage,
+  TaskQuery,
+  TaskView,
+  UnqueriedNode,
 } from '../../../node/control/index.ts'
 import { isFinal } from '../../../task/index.ts'
 import { formatUnaskedNodes, nameOfTask } from '../listing.ts'

@@ -108,7 +108,7 @@ export function portableTarget(path: string, target: string, roots: readonly str
   for (const root of roots) {
     const inside = posix.relative(root, posix.resolve(root, folder, target))
     const fromLink = posix.relative(posix.resolve('/', folder), posix.resolve('/', inside)) || '.'
-    if (!inside.startsWith('..') && linkStaysInside(path, fromLink)) return fromLink
+    if (inside.split('/')[0] !== '..' && linkStaysInside(path, fromLink)) return fromLink
   }
   return undefined
 }

@@ -1,5 +1,6 @@
 /** Metrics about the mesh as this node sees it, and the node's counters since its start. */
 
+import { UNFINISHED_TASK_STATES } from '../../../base/index.ts'
 import type { Traffic } from '../../../net/index.ts'
 import type { BannerView, MemberStatus } from '../../../node/control/index.ts'
 import {
@@ -29,7 +30,6 @@ export interface MeshStats {
 }
 
 /** The states of a task that has not ended. */
-const TASK_STATES = ['queued', 'placing', 'leasing', 'offered', 'running', 'fallback'] as const
 
 const family = (
   type: MetricFamily['type'],
@@ -142,7 +142,7 @@ function taskFamilies({ tasks, counts, refusedResults }: MeshStats): readonly Me
 
 /** Every state always has a series, so that charts have no gaps. A series with a reason exists only while a task has that reason. */
 function taskSamples(tasks: MeshStats['tasks']): readonly Sample[] {
-  const kinds = new Map(TASK_STATES.map((state) => [`${state} `, 0]))
+  const kinds = new Map(UNFINISHED_TASK_STATES.map((state) => [`${state} `, 0]))
   for (const { state, reason = '' } of tasks) {
     const kind = `${state} ${reason}`
     kinds.set(kind, (kinds.get(kind) ?? 0) + 1)

@@ -7,6 +7,7 @@ import {
   LIMITS,
   type NodeId,
   type PeerId,
+  TASK_STATES,
   type TaskId,
 } from '../../../base/index.ts'
 import { sizeOfRanges } from '../../../base/values/index.ts'
@@ -24,18 +25,6 @@ import {
   unixMsField,
 } from './fields.ts'
 
-/** In the order in which a task passes through them. */
-export const TASK_STATES = [
-  'queued',
-  'placing',
-  'leasing',
-  'offered',
-  'running',
-  'fallback',
-  'completed',
-  'failed',
-  'cancelled',
-] as const
 export type TaskState = (typeof TASK_STATES)[number]
 
 export const taskState = z.enum(TASK_STATES)

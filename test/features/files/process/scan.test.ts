@@ -194,3 +194,9 @@ test('a file that was just written is fresh', () => {
   write({ a: '' })
   expect(scanFolder(folder, []).entries).toMatchObject([{ path: 'a', isFresh: true }])
 })
+
+test('an absolute link to a name that begins with two dots stays inside the folder', () => {
+  write({ '..data': '' })
+  symlinkSync(join(folder, '..data'), join(folder, 'link'))
+  expect(scanFolder(folder, []).entries.at(-1)).toMatchObject({ kind: 'link', target: '..data' })
+})
