@@ -11,7 +11,7 @@ export const BINDING_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/task/bound-attempt.ts',
-        find: '    this.attempt.change({ bound: cause })\n    this.book.mustWrite()\n',
+        find: '    this.attempt.change({ bound: cause })\n    this.recorder.mustWrite()\n',
         replace: '    this.attempt.change({ bound: cause })\n',
       },
     ],

@@ -49,9 +49,9 @@ export const HAND_OVER_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: LAPTOP,
-        find: 'await rpc.request(peer, TAKE, this.withSecrets(note.offer), TIMEOUT_MS)',
+        find: 'await rpc.request(peer, KEEPER_TAKE, this.withSecrets(entry.offer), TIMEOUT_MS)',
         replace:
-          "await rpc.request(peer, TAKE, this.withSecrets(note.offer), TIMEOUT_MS).catch((error) => ({ verdict: 'refused', error: error.toShape() }))",
+          "await rpc.request(peer, KEEPER_TAKE, this.withSecrets(entry.offer), TIMEOUT_MS).catch((error) => ({ verdict: 'refused', error: error.toShape() }))",
       },
     ],
     scenarios,
@@ -62,9 +62,9 @@ export const HAND_OVER_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: LAPTOP,
-        find: 'const { request, offer } = note',
+        find: 'const { request, offer } = entry',
         replace:
-          "const { request, offer } = note; if (note.state === 'offered' && !request.keeper) await this.notes.remove([note])",
+          "const { request, offer } = entry; if (entry.state === 'offered' && !request.keeper) await this.entries.remove([entry])",
       },
     ],
     scenarios,
@@ -72,7 +72,7 @@ export const HAND_OVER_MUTATIONS: readonly Mutation[] = [
   {
     name: 'withdrawal-overtaken-by-the-answer',
     why: 'The answer to an offer replaces a withdrawal that the keeper has not heard of.',
-    edits: [{ file: LAPTOP, find: 'now.state === note.state ?', replace: 'isUnanswered(now) ?' }],
+    edits: [{ file: LAPTOP, find: 'now.state === entry.state ?', replace: 'isUnanswered(now) ?' }],
     scenarios,
   },
   {

@@ -56,8 +56,8 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/authority/lease-commands.ts',
-        find: 'if (lease !== undefined && lease.renewals === renewals) end(',
-        replace: 'if (lease !== undefined && lease.renewals >= renewals) end(',
+        find: 'if (lease !== undefined && lease.renewals === renewals) endLease(',
+        replace: 'if (lease !== undefined && lease.renewals >= renewals) endLease(',
       },
     ],
     scenarios: ['coincidences', 'disks', 'partitions', 'authority'],
@@ -83,8 +83,8 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
       },
       {
         file: 'src/authority/lease-commands.ts',
-        find: 'if (lease !== undefined && lease.renewals === renewals) end(',
-        replace: 'if (lease !== undefined && lease.renewals >= renewals) end(',
+        find: 'if (lease !== undefined && lease.renewals === renewals) endLease(',
+        replace: 'if (lease !== undefined && lease.renewals >= renewals) endLease(',
       },
     ],
     scenarios: ['partitions', 'authority'],
@@ -95,8 +95,8 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/node/authority/authority-client.ts',
-        find: 'return { answer: unwrap(answer), sentAt }',
-        replace: 'return { answer: unwrap(answer), sentAt: this.init.clock.now() }',
+        find: 'return { answer: unwrapAnswer(answer), sentAt }',
+        replace: 'return { answer: unwrapAnswer(answer), sentAt: this.init.clock.now() }',
       },
     ],
     scenarios: ['coincidences', 'authority', 'partitions'],

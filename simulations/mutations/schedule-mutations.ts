@@ -34,7 +34,7 @@ export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/features/schedules/node/due-times.ts',
-        find: 'if (older !== undefined) return miss(older, obstacle)',
+        find: 'if (older !== undefined) return miss(older, blocker)',
         replace: '',
       },
     ],

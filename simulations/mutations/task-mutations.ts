@@ -39,7 +39,7 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
           file: 'src/task/fallback-wait.ts',
           find: '    this.isAuthorityAway = false\n    this.goOn()\n',
           replace:
-            "    const { leaseId } = this.attempt.current\n    if (leaseId !== undefined) this.book.do({ type: 'take-back-lease', leaseId })\n    this.goOn()\n",
+            "    const { leaseId } = this.attempt.current\n    if (leaseId !== undefined) this.recorder.do({ type: 'take-back-lease', leaseId })\n    this.goOn()\n",
         },
       ],
       scenarios: ['tasks'],
@@ -62,8 +62,8 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/submitted-task.ts',
-          find: 'if (this.book.isEnded) this.afterEnd(event)',
-          replace: "if (this.book.isEnded && event.type !== 'message') this.afterEnd(event)",
+          find: 'if (this.recorder.isEnded) this.afterEnd(event)',
+          replace: "if (this.recorder.isEnded && event.type !== 'message') this.afterEnd(event)",
         },
         {
           file: 'src/task/submitted-task.ts',
@@ -79,7 +79,7 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/newest-attempt.ts',
-          find: 'return this.spanEndsAt !== undefined && this.book.now.boot >= this.spanEndsAt',
+          find: 'return this.spanEndsAt !== undefined && this.recorder.now.boot >= this.spanEndsAt',
           replace: 'return this.spanEndsAt !== undefined',
         },
       ],
@@ -115,8 +115,8 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/submitted-task.ts',
-          find: 'if (!attached || isMember(',
-          replace: "if ((!attached && fallback === 'none') || isMember(",
+          find: 'if (!attached || isGroupRankWork(',
+          replace: "if ((!attached && fallback === 'none') || isGroupRankWork(",
         },
       ],
       scenarios: ['tasks'],
@@ -139,8 +139,9 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/submitted-task.ts',
-          find: 'if (!this.attempt.mayExecute) return this.book.cancelled()\n    const { nodeId }',
-          replace: 'if (this.attempt.value !== undefined) return this.book.cancelled()\n    const { nodeId }',
+          find: 'if (!this.attempt.mayExecute) return this.recorder.cancelled()\n    const { nodeId }',
+          replace:
+            'if (this.attempt.value !== undefined) return this.recorder.cancelled()\n    const { nodeId }',
         },
       ],
       scenarios: ['tasks'],
@@ -303,7 +304,7 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
         },
         {
           file: 'src/node/worker/worker.ts',
-          find: "    if (leaseId !== undefined && this.book.underLease(leaseId) !== undefined) return 'lease_expired'\n",
+          find: "    if (leaseId !== undefined && this.attemptTable.underLease(leaseId) !== undefined) return 'lease_expired'\n",
           replace: '',
         },
         {

@@ -18,18 +18,18 @@ export class ExpulsionTap {
   }
 
   /** A process has started. */
-  attach({ orders, core }: MeshNode, registry: MemberRegistry): void {
+  attach({ orders, core }: MeshNode, members: MemberRegistry): void {
     const takeOver = core.takeOver.bind(core)
     core.takeOver = (takeover) => {
       this.takesOver(takeover, [...this.expelled].filter(orders.isOut))
       takeOver(takeover)
     }
     this.known = ''
-    this.poll(orders, registry)
-    const expel = registry.expel.bind(registry)
-    registry.expel = (out) => {
+    this.poll(orders, members)
+    const expel = members.expel.bind(members)
+    members.expel = (out) => {
       expel(out)
-      this.poll(orders, registry)
+      this.poll(orders, members)
     }
   }
 
@@ -58,14 +58,14 @@ export class ExpulsionTap {
     this.observe({ type: 'took-over', node: this.node, index, expelled, leases })
   }
 
-  private poll(orders: MeshNode['orders'], registry: MemberRegistry): void {
+  private poll(orders: MeshNode['orders'], members: MemberRegistry): void {
     const all = orders.expulsions()
     const expulsions = all.map(({ issuer, subject }) => [issuer, subject] as const)
     const known = expulsions.join()
     if (known === this.known) return
     this.known = known
     this.expelled = new Set(all.map(({ subject }) => subject))
-    const kept = [...this.expelled].filter((peer) => registry.isAdmitted(peer))
+    const kept = [...this.expelled].filter((peer) => members.isAdmitted(peer))
     this.observe({ type: 'expulsions-known', node: this.node, expulsions, kept })
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import { AGENT_LIMITS } from './limits-of/agent.ts'
-import { SHARED_TASK_LIMITS } from './limits-of/anywhere.ts'
+import { ANYWHERE_LIMITS } from './limits-of/anywhere.ts'
 import { ARTIFACT_LIMITS } from './limits-of/artifact.ts'
 import { AWAKE_LIMITS } from './limits-of/awake.ts'
 import { BACKUP_LIMITS } from './limits-of/backup.ts'
@@ -29,7 +29,7 @@ import { SCHEDULE_LIMITS } from './limits-of/schedule.ts'
 import { SECRETS_LIMITS } from './limits-of/secrets.ts'
 import { STORE_LIMITS } from './limits-of/store.ts'
 import { WAKE_LIMITS } from './limits-of/wake.ts'
-import { JOIN_WORDS_LIMITS } from './limits-of/words.ts'
+import { WORDS_LIMITS } from './limits-of/words.ts'
 import { KiB, MiB } from './units.ts'
 
 export const LIMITS = {
@@ -111,7 +111,7 @@ export const LIMITS = {
 
   // arrays and groups
   ...BATCH_LIMITS,
-  ...SHARED_TASK_LIMITS,
+  ...ANYWHERE_LIMITS,
   ...GROUP_LIMITS,
 
   // backup
@@ -337,7 +337,7 @@ export const LIMITS = {
   httpWaitMsMax: 180_000,
   /** The roster at its limit, and the credential of the node. A larger file is refused with `store.corrupt`. */
   identityFileBytesMax: 16 * MiB,
-  ...JOIN_WORDS_LIMITS,
+  ...WORDS_LIMITS,
 
   // facade
   ...FACADE_LIMITS,

@@ -255,7 +255,7 @@ export class NewestAttempt {
   recover(outputEnd: number): void {
     if (this.value === undefined) return
     this.set(recoverOutput(this.value, outputEnd))
-    // Counting the lease from now is safe, because every renewal was answered before the restart.
+    // The start of this incarnation is later than any answer of the previous one.
     this.beginSpan()
   }
 

@@ -9,7 +9,7 @@ export const runsInSessionOrder = ({ demand }: Pick<TaskRecord, 'demand'>): bool
 
 export const isPastPlacement = ({ state }: TaskRecord): boolean => state !== 'queued' && state !== 'placing'
 
-/** Whether `newer` replaces `older`. Of two identical waiting commands the newer is kept, because its files may be newer. */
+/** Whether `newer` replaces `older`. If two waiting commands are identical, the newer is kept, because its files may be newer. */
 export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
   if (older.demand.session !== newer.demand.session) return false
   if (newer.demand.queue === 'interrupt') return true

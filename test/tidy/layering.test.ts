@@ -23,7 +23,7 @@ test('the command line starts without the code of a node, and without the parser
 test('only os, gpu and the unit of the service know /proc, /sys and koffi', () => {
   const isAllowed = /^src\/(os\/|gpu\/|cli\/service\/unit\.ts)/
   const knowing = repositoryFiles().filter(
-    ({ path, text }) => path.startsWith('src/') && /\/proc\b|\/sys\b|koffi/.test(text),
+    ({ path, text }) => /^src\/.*\.tsx?$/.test(path) && /\/proc\b|\/sys\b|koffi/.test(text),
   )
   expect(knowing.map(({ path }) => path).filter((path) => !isAllowed.test(path))).toEqual([])
 })

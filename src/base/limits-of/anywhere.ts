@@ -3,7 +3,7 @@ import { MiB } from '../units.ts'
 const DAY_MS = 86_400_000
 
 /** The part of the limits about tasks of other machines, the history, and keepers. */
-export const SHARED_TASK_LIMITS = {
+export const ANYWHERE_LIMITS = {
   /** Tasks in the history of one node, and as many members of arrays. The oldest ones are deleted. */
   historyTasksMax: 100_000,
   /** The age at which a task is deleted from the history. */

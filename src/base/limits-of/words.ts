@@ -1,7 +1,7 @@
 import { KiB } from '../units.ts'
 
 /** The part of the limits about the three words with which a machine joins. */
-export const JOIN_WORDS_LIMITS = {
+export const WORDS_LIMITS = {
   /** Three words are valid for 15 minutes: enough to walk to the other machine. After that, or when their invite has been used, `populi invite` shows new ones. */
   wordsValidMs: 15 * 60_000,
   /** Failed attempts to join with three words. After them the words are invalid, so an attacker on the network has this many guesses at 1 in 8.6 billion. */

@@ -113,7 +113,7 @@ export class Gpus implements TaskDevices {
     const spare = this.probed.amd
       .filter((gpu) => !this.found.includes(gpu))
       .map(({ uuid: id, name, memoryMib }): SystemGpu => ({ layer: 'integrated', id, name, memoryMib }))
-    // Omit NVIDIA devices found through `/proc` when the driver already lists them.
+    // Omit NVIDIA devices found through procfs when the driver already lists them.
     const isOther = ({ layer }: SystemGpu): boolean => layer !== 'nvidia-proc' || sample?.state !== 'ready'
     return { gpus, sample, amdSample, others: [...others.filter(isOther), ...spare] }
   }

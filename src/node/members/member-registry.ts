@@ -29,7 +29,7 @@ import type { Expulsion } from '../../membership/index.ts'
 /** The facts that a credential states about its holder. */
 export interface CredentialFacts {
   readonly role: Role
-  /** Of two credentials for one peer, the one with the later value wins. */
+  /** If a peer has two credentials, the one with the later value wins. */
   readonly notBeforeUnixMs?: number
   /** When the credential, and with it the membership, expires. */
   readonly notAfterUnixMs?: number

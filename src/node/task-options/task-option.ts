@@ -48,7 +48,7 @@ export function requiredFeature({ field, needs }: TaskOption): string | undefine
   return name === undefined ? needs : optionFeature(name)
 }
 
-export const readField = (request: object, { field }: TaskOption): unknown =>
+const readField = (request: object, { field }: TaskOption): unknown =>
   field.split('.').reduce<unknown>((holder, key) => Object(holder)[key], request)
 
 export function writeField(request: object, { field }: TaskOption, value: unknown): void {
