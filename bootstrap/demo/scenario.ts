@@ -5,7 +5,7 @@
 
 import { z } from 'zod'
 import { type DemoNode, type DemoRunEvent, outputOf } from '../testbeds/demo-node.ts'
-import { type Say } from '../testbeds/form-mesh.ts'
+import type { Say } from '../testbeds/form-mesh.ts'
 
 export interface DemoTask {
   readonly id: string

@@ -4,8 +4,9 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { appendFileSync, existsSync, linkSync, readFileSync, rmSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { mergeAppended, withDistinctNames } from '../../../../src/features/files/core/index.ts'
+import { CopyRecord } from '../../../../src/features/files/process/copies/copy-record.ts'
 import { Household } from './household.ts'
 import { write } from './support.ts'
 
@@ -238,3 +239,18 @@ test.each([undefined, '1'])(
       expect(sh(folder, 'find * | sort | xargs')).toBe('emptied emptied/in used used/mine\n')
   },
 )
+
+test('members that only add files cost no scan of the whole copy', async () => {
+  const mesh = new Household()
+  write(mesh.folder, Object.fromEntries(Array.from({ length: 50 }, (_, at) => [`in/${at}`, `${at}`])))
+  const { task: partOf } = await mesh.submit()
+  const focus = vi.spyOn(CopyRecord.prototype, 'focus')
+  onTestFinished(() => focus.mockRestore())
+  for (const task of ['2', '3', '4']) {
+    const member = await mesh.begin('attic', { task, partOf })
+    write(member.folder, { [`in/${task}.gz`]: task })
+    await mesh.end(member)
+    await mesh.fetch(member)
+    expect(focus.mock.results.at(-1)?.value?.paths.length).toBeLessThan(10)
+  }
+})
