@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -73,5 +73,11 @@ it.runIf(hasPython).each(SINCE_0_3)(
     desk.install(TODAY)
     await desk.up()
     expect((await run()).stdout).toBe('True\n')
+
+    // The released package works with the updated node.
+    const archive = execFileSync('git', ['archive', release.commit, 'bootstrap/python/populi'])
+    execFileSync('tar', ['-x', '-C', released.folder], { input: archive })
+    env.PYTHONPATH = join(released.folder, 'bootstrap/python')
+    expect((await run()).stdout).toBe('False\n')
   },
 )

@@ -16,7 +16,7 @@ from types import TracebackType
 from typing import Any, Literal, NamedTuple, ParamSpec, TypeVar
 
 from ._freezer import Checked
-from ._node import Env, Option, prepare
+from ._node import Env, Option, prepare, say
 from ._pool import Future, Pool, PoolOptions
 from ._script import run_chunk
 from ._start import command
@@ -26,7 +26,7 @@ _P = ParamSpec("_P")
 
 # Each process takes two of the 256 calls that a node serves at a time.
 _WORKERS_MAX = 64
-_ONLY_FOR_SUBMIT = ("array", "machines", "after", "keeper")
+_ONLY_FOR_SUBMIT = ("array", "each", "everywhere", "machines", "after", "keeper")
 
 
 class _Mapped(NamedTuple):
@@ -79,9 +79,11 @@ class Executor(futures.Executor):
         options.update(gpus=gpus, min_vram=min_vram, on=on, files=files)
         node, request = prepare(["python"], env or {}, options)
         for name in _ONLY_FOR_SUBMIT:
-            # A pool never has a keeper, whatever the project file says.
-            if options.get(name) if name == "keeper" else request.get(name):
+            if options.get(name) or (name == "machines" and request.get(name)):
                 raise ValueError(f"an Executor cannot use `{name}`; populi.submit can")
+        for name in ("array", "after"):
+            if request.pop(name, None):
+                say(f"warning: a pool ignores `{name}` of the project file")
         # Those of the project file would repeat a process, and not its call.
         request.pop("retries", None)
         # As after a fork, all processes give a set the same order.

@@ -6,8 +6,11 @@ The caller sends this file to the other machine.
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import struct
+import time
+from collections.abc import Iterator
 from typing import Any
 
 # From inotify(7): modify, attrib, close_write, moved_from, moved_to, create and delete.
@@ -17,6 +20,13 @@ _EVENT = struct.Struct("iIII")
 # The account has a limited number of watches, which its other programs need too.
 _FOLDERS_MAX = 4096
 _NEVER_DOWNLOADED = {"__pycache__", ".git", ".cache", "node_modules"}
+# macOS asks its user before a program may list these folders, or writes there itself.
+_OF_MACOS = {"Library", "Desktop", "Documents", "Downloads", "Pictures", "Movies", "Music"}
+_NEVER_SEARCHED = _NEVER_DOWNLOADED | {"site-packages"}
+_NEVER_SEARCHED |= _OF_MACOS if os.uname().sysname == "Darwin" else {"snap"}
+_SEARCHED_ENTRIES_MAX = 50_000
+# The times of files lag behind the clock by up to one tick of the kernel.
+_TICK_SECONDS = 0.01
 
 
 class Watch:
@@ -60,22 +70,45 @@ class Watch:
         return kinds != 0
 
 
-class NewNames:
-    """Finds the first visible names that appear in the working directory."""
+class StrayFiles:
+    """Finds the first visible file that the calls of a pool without a folder have written."""
 
     def __init__(self) -> None:
         self._folder = os.getcwd()
-        self._changed = 0
-        self._known: set[str] | None = self._list_if_changed()
+        self._began = time.time()
+        self._searched_seconds = 0.0
+        self._activity = self._read_activity()
+        self._is_reported = False
 
-    def _list_if_changed(self) -> set[str]:
-        with contextlib.suppress(OSError):
-            last, self._changed = self._changed, os.stat(self._folder).st_mtime_ns
-            if last != self._changed:
-                return {name for name in os.listdir(self._folder) if not name.startswith(".")}
-        return set()
+    def _read_activity(self) -> object:
+        """Changes with each write to a disk. Where the system cannot tell, it always changes."""
+        with contextlib.suppress(OSError), open("/proc/self/io", "rb", 0) as counters:
+            return counters.read().partition(b"write_bytes")[2], os.stat(self._folder).st_mtime_ns
+        return object()
+
+    def _search(self) -> Iterator[str]:
+        folders, entries = [self._folder], itertools.count()
+        for folder in folders:
+            with contextlib.suppress(OSError), os.scandir(folder) as inside:
+                for one in inside:
+                    if next(entries) > _SEARCHED_ENTRIES_MAX:
+                        return
+                    if one.name.startswith(".") or one.name in _NEVER_SEARCHED:
+                        continue
+                    if one.is_dir(follow_symlinks=False):
+                        folders.append(one.path)
+                    elif one.stat(follow_symlinks=False).st_ctime >= self._began - _TICK_SECONDS:
+                        yield one.path
 
     def read(self) -> list[str]:
-        new = [] if self._known is None else sorted(self._list_if_changed() - self._known)
-        self._known = None if new else self._known
-        return [os.path.join(self._folder, name) for name in new]
+        now = time.time()
+        # After their first second, searches take at most 2 % of the time.
+        if self._is_reported or self._searched_seconds > 1 + (now - self._began) / 50:
+            return []
+        last, self._activity = self._activity, self._read_activity()
+        if last == self._activity:
+            return []
+        found = list(itertools.islice(self._search(), 1))
+        self._searched_seconds += time.time() - now
+        self._is_reported = bool(found)
+        return found

@@ -26,7 +26,7 @@ from typing import Any
 
 from ._script import Parts, Script, Unpickler, dump, namespace
 from ._settings import AfterImport
-from ._watch import NewNames, Watch
+from ._watch import StrayFiles, Watch
 
 KEY_BYTES = 32
 # Connections that have not shown the key yet. Above the limit, the oldest is closed.
@@ -132,9 +132,9 @@ def is_literal(value: object, literal: object) -> bool:
         return False
 
 
-def _confirm(doubts: Doubts, new_names: NewNames) -> Iterator[str]:
+def _confirm(doubts: Doubts, stray_files: StrayFiles) -> Iterator[str]:
     variables, literals, paths = doubts
-    if paths is not None and (found := [*filter(os.path.exists, paths), *new_names.read()]):
+    if paths is not None and (found := [*filter(os.path.exists, paths), *stray_files.read()]):
         yield (
             f"{os.path.abspath(found[0])} is on the machine of the process; "
             "calls write into your folder only with Executor(files=True)"
@@ -159,7 +159,7 @@ class Calls:
         self._numbers = itertools.count(1)
         self._blocks: dict[int, bytearray] = {}
         self._watch = None if root is None else Watch(root)
-        self._new_names = NewNames()
+        self._stray_files = StrayFiles()
 
     def _receive(self, channel: Channel) -> dict[str, Any]:
         first, *data = channel.receive()
@@ -205,7 +205,7 @@ class Calls:
         report = {
             "call": next(self._numbers),
             "trace": trace,
-            "warnings": [*filter(None, warnings), *_confirm(header["doubts"], self._new_names)],
+            "warnings": [*filter(None, warnings), *_confirm(header["doubts"], self._stray_files)],
             "hasFiles": self._watch is not None and self._watch.has_changed(),
         }
         return [json.dumps(report).encode(), *answer]

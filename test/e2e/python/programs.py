@@ -932,6 +932,13 @@ call(Path("model-1").touch)
 # %% it writes a file of an earlier run [says earlier/log is on the machine of the process]
 call(lambda: Path("earlier/log").write_text("new"))
 
+# %% it overwrites a computed path [says earlier/log is on the machine of the process]
+call(os.system, "echo newer > earlier/log")
+
+# %% the project file has an array [says a pool ignores `array` of the project file]
+Path("populi.project.toml").write_text('array = "1-3"')
+assert Pool(1).submit(abs, -1).result() == 1
+
 # %% slices of a large array overlap
 import numpy as np
 
