@@ -180,13 +180,17 @@ test('a folder of results that the user has deleted hides no later result in it'
   expect([read(folder, 'runs/new'), existsSync(join(folder, 'runs/old'))]).toEqual(['new', false])
 })
 
-test.each(['Makefile', 'Makefile.linux', 'Rakefile', 'ops/kernel.cu'])(
+test.each([
+  ...['Makefile', 'Makefile.linux', 'Rakefile', 'ops/kernel.cu'].map((name) => [name, '']),
+  ['build.sh', '[ app -nt src ] || build'],
+  ['cache.py', 'if getmtime(app) < getmtime(src):'],
+])(
   'beside %s, results are older than an edit that their build has not seen, at home and on other workers',
-  async (name) => {
+  async (name, text) => {
     const mesh = new Household()
     const byAge = (folder: string) =>
       execFileSync('ls', ['-rt', 'src', 'object', 'app'], { cwd: folder, encoding: 'utf8' })
-    write(mesh.folder, { [name]: '', src: '1' })
+    write(mesh.folder, { [name]: text, src: '1' })
     const first = await mesh.begin('attic', await mesh.submit())
     write(mesh.folder, { src: '22' })
     write(first.folder, { object: '1', app: '1' })

@@ -19,6 +19,7 @@ import type { KeptTree } from '../kept-trees.ts'
 import type { Request, ScanRequest, ScanSummary } from '../operations.ts'
 import { compareFileContents, mergeFiles, type SentEntry } from '../placing/versions.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
+import { usesFileTimes } from '../scan/file-times.ts'
 import { readGitView } from '../scan/git-view.ts'
 import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
@@ -33,9 +34,6 @@ const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
 /** Not reported as edits, because notebooks, editors and loggers write these files constantly. */
 const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$/
 const EDITS_NAMED_MAX = 3
-/** The files of tools that rebuild only what is older than its sources. */
-const BUILD_FILE =
-  /(^|\/)(((gnu)?make|snake|rake|task|jam)file(\.[\w.-]+)?|cmakelists\.txt|meson\.build|cargo\.toml|(pom|build)\.xml|tsconfig\.json)$|\.(mk|make?|smk|ninja|pyx|csproj|c|cc|cpp|cu|f90)$/i
 
 type GitAnswer = Awaited<ReturnType<typeof readGitView>>
 
@@ -140,7 +138,7 @@ export class Snapshots {
       pinned: [],
       also: [...also, ...alsoIfThere],
       open: [...open, [task, order]],
-      ...(entries.some(({ path }) => BUILD_FILE.test(path)) && {
+      ...((last?.snapshot.backdated || usesFileTimes(folder, entries, last?.snapshot.order)) && {
         backdated: [...placed].flatMap(([path, { local, origin }]): [string, number][] =>
           local.mtimeMs < origin.mtimeMs - 1 && isResult(path) ? [[path, local.mtimeMs]] : [],
         ),
