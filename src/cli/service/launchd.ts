@@ -86,7 +86,7 @@ export class LaunchdService implements ServiceManager {
     // If the node does not answer, unload the job. Otherwise launchd would restart it.
     if (pid === undefined || pid !== (await this.job())?.pid) return this.unload()
     await this.host.connect(dataDir).stop()
-    await this.until(STOP_MS, async () => (await this.job())?.pid !== pid)
+    await this.untilStopped(async () => (await this.job())?.pid !== pid)
   }
 
   async remove(): Promise<void> {
@@ -138,7 +138,7 @@ export class LaunchdService implements ServiceManager {
       // Some macOS versions report EINPROGRESS while the node is still stopping.
       if (!String(thrown).includes('now in progress')) throw thrown
     })
-    await this.until(STOP_MS, async () => (await this.job()) === undefined)
+    await this.untilStopped(async () => (await this.job()) === undefined)
   }
 
   private async view(dataDir: string): Promise<ServiceView> {
@@ -187,10 +187,19 @@ export class LaunchdService implements ServiceManager {
     return daemon
   }
 
-  /** Polls until `isDone` is true. Returns without an error on timeout. */
-  private async until(withinMs: number, isDone: () => Promise<boolean>): Promise<void> {
-    for (let waitedMs = 0; waitedMs < withinMs && !(await isDone()); waitedMs += POLL_MS)
+  /** @returns whether `isDone` became true in time. */
+  private async until(withinMs: number, isDone: () => Promise<boolean>): Promise<boolean> {
+    for (let waitedMs = 0; !(await isDone()); waitedMs += POLL_MS) {
+      if (waitedMs >= withinMs) return false
       await this.host.pause(POLL_MS)
+    }
+    return true
+  }
+
+  /** @throws CodedError `operation.timeout` */
+  private async untilStopped(isStopped: () => Promise<boolean>): Promise<void> {
+    if (!(await this.until(STOP_MS, isStopped)))
+      throw new CodedError('operation.timeout', { what: 'stopping the service', ms: STOP_MS })
   }
 
   /** @throws CodedError `service.command_failed` */

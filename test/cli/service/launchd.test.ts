@@ -132,6 +132,15 @@ test('nothing is installed without the password, under sudo, or beside another n
   expect([await service.status(), await readdir(dataDir)]).toEqual([undefined, []])
 })
 
+test('stop and remove fail when the node does not end in time', async () => {
+  const { service, host, dataDir } = await mac()
+  await service.install(dataDir)
+  const stuck = new LaunchdService({ ...host, pause: async () => undefined })
+  await expect(stuck.stop()).rejects.toMatchObject({ code: 'operation.timeout' })
+  await expect(stuck.remove()).rejects.toMatchObject({ code: 'operation.timeout' })
+  expect(await service.status()).toMatchObject({ state: 'running' })
+})
+
 test('a killed node counts as failed', () => {
   const killed = printed('runs = 2', 'last exit code = 0', 'last terminating signal = Killed: 9')
   expect(parseJob(killed)).toEqual({ pid: undefined, runs: 2, failure: 'a signal ended it (Killed: 9)' })
