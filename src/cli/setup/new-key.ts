@@ -1,7 +1,9 @@
 /** `populi up --new-key` archives the machine's data and sets it up as a new machine. It is for cloned disks and for moving to another mesh. */
-import { CodedError } from '../../base/index.ts'
+
+import { CodedError, toCodedError } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
 import { stopNode } from '../commands/down.ts'
+import { printable } from '../render/text.ts'
 import { findMembership, isOutOfMesh } from './membership.ts'
 
 /** Asks the user whether to set the machine up again, if it no longer belongs to its mesh, or is alone in its mesh and about to join another. */
@@ -45,7 +47,7 @@ export async function readMeshNodeIds(
   }
 }
 
-/** Sets the machine up with a new key. Restores the previous data on failure. */
+/** Sets the machine up with a new key. On failure, restores the previous data and restarts the service. */
 export async function withNewKey(cli: Cli, setUp: () => Promise<void>): Promise<void> {
   const service = await cli.deps.service.status()
   // On a cloned machine the service is in a restart loop, so its state need not be `running`.
@@ -53,18 +55,35 @@ export async function withNewKey(cli: Cli, setUp: () => Promise<void>): Promise<
     service?.dataDir === cli.dataDir && service.state !== 'stopped' && service.state !== 'failed'
   // Stop the service first, or it would restart the node.
   if (isServed) await cli.deps.service.stop()
-  await stopNode(cli, isServed).catch(ifNotRunning)
+  try {
+    await stopNode(cli, isServed).catch(ifNotRunning)
+    await archiveAndSetUp(cli, setUp)
+  } catch (thrown) {
+    if (isServed) await restartService(cli)
+    throw thrown
+  }
+}
+
+async function archiveAndSetUp(cli: Cli, setUp: () => Promise<void>): Promise<void> {
   const moved = await cli.deps.archiveDataDir(cli.dataDir)
   if (moved === undefined) return setUp()
-  await cli.say(
-    `The former data of this machine are in ${moved.path}. They contain its former key, so delete them when you need nothing of them.\n`,
-  )
   try {
+    await cli.say(
+      `The former data of this machine are in ${moved.path}. They contain its former key, so delete them when you need nothing of them.\n`,
+    )
     await setUp()
   } catch (thrown) {
     if (moved.putBack()) await cli.say('This machine is as it was before.\n')
-    if (isServed) await cli.deps.service.restart()
     throw thrown
+  }
+}
+
+/** A failed restart is only printed, so that the command still reports the error of the setup. */
+async function restartService(cli: Cli): Promise<void> {
+  try {
+    await cli.deps.service.restart()
+  } catch (thrown) {
+    await cli.say(`populi: warning: ${printable(toCodedError(thrown).message)}\n`)
   }
 }
 

@@ -241,6 +241,17 @@ test('--new-key: a copied machine is set up as a new one, and a failure changes 
   expect(service.calls.slice(2)).toEqual(['stop', 'install /d'])
 })
 
+test('--new-key restarts the service when archiving fails, and a failed restart does not hide that error', async () => {
+  const { service, deps } = machine()
+  service.view = { ...RUNNING, dataDir: '/d' }
+  const archiveDataDir = () =>
+    Promise.reject(new CodedError('store.write_failed', { path: '/d', reason: 'the disk is full' }))
+  const call = () => cli([...UP, '--new-key', '--new'], { deps: { ...deps, archiveDataDir } })
+  expect([(await call()).code, service.calls]).toEqual([6, ['stop', 'restart']])
+  service.restart = () => Promise.reject(new CodedError('service.not_started', { reason: 'no space' }))
+  expect(await call()).toMatchObject({ code: 6, err: expect.stringMatching(/did not start.*cannot write/s) })
+})
+
 test('--new-key without a terminal needs to know which mesh', async () => {
   const { deps } = machine()
   const { code, err } = await cli([...UP, '--new-key'], { deps })
