@@ -30,10 +30,8 @@ export interface TaskFlags extends ArrayOptions, FolderOptions, VariableOptions 
 
 export function buildFlag(option: TaskOption): Option {
   const { kind, choices, isList } = option
-  const [flag, name] = [
-    Object.assign(new Option(option.flag, option.help), { isList }),
-    `--${optionName(option)}`,
-  ]
+  const flag = Object.assign(new Option(option.flag, option.help), { isList })
+  const name = `--${optionName(option)}`
   if (option.parse) return flag.argParser(option.parse)
   const parse: ((text: string) => unknown) | undefined = choices
     ? choiceOption(name, choices)
@@ -41,6 +39,12 @@ export function buildFlag(option: TaskOption): Option {
   if (isList) return flag.argParser(repeatableOption(parse ?? String))
   return parse ? flag.argParser(parse) : flag
 }
+
+/** The key under which commander stores a flag's value: `minVram` for `--min-vram`, and `wait` for `--no-wait`. */
+export const parsedFlagKey = (option: TaskOption): string =>
+  optionName(option)
+    .replace(/^no-/, '')
+    .replace(/-(.)/g, (_, first: string) => first.toUpperCase())
 
 export function addTaskFlags(
   { taskOptions }: Pick<Cli, 'taskOptions'>,
@@ -89,9 +93,8 @@ export function buildRequest(
     ...buildFolderRequest(io, options),
   }
   for (const option of taskOptions.filter(({ isDerived }) => !isDerived)) {
-    const flag = new Option(option.flag)
-    const given: unknown = Object(options)[flag.attributeName()]
-    const value = flag.negate ? given === false : given
+    const given: unknown = Object(options)[parsedFlagKey(option)]
+    const value = option.flag.startsWith('--no-') ? given === false : given
     if (value !== undefined && value !== false) writeField(request, option, value)
   }
   const { resources = {} } = request.demand ?? {}

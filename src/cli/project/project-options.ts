@@ -6,10 +6,10 @@
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { formatValueForError } from '../../base/values/index.ts'
-import { isTakenBy, optionName, type TaskEntry, type TaskOption } from '../../node/task-options/index.ts'
+import { isTakenBy, optionName, type TaskEntry } from '../../node/task-options/index.ts'
 import type { Cli } from '../command.ts'
 import type { TaskFlags } from '../task-request.ts'
-import { buildFlag } from '../task-request.ts'
+import { buildFlag, parsedFlagKey } from '../task-request.ts'
 import { findProject } from './find-project.ts'
 import { ProjectReader, type Setup } from './read-project.ts'
 
@@ -42,11 +42,10 @@ export async function applyProjectOptions<Options extends TaskFlags>(
   const typed = Object.fromEntries(
     Object.entries(options).filter(([name]) => command.getOptionValueSource(name) === 'cli'),
   ) as Partial<TaskFlags>
-  const attributeOf = (option: TaskOption): string => buildFlag(option).attributeName()
-  const unused = cli.taskOptions.filter((one) => !isTakenBy(entry, one) && attributeOf(one) in all)
+  const unused = cli.taskOptions.filter((one) => !isTakenBy(entry, one) && parsedFlagKey(one) in all)
   if (unused.length > 0)
     await cli.say(`populi: \`${entry}\` does not use ${unused.map(optionName).join(', ')} of ${path}\n`)
-  const dropped = unused.map(attributeOf)
+  const dropped = unused.map(parsedFlagKey)
   if (ARRAY_KINDS.some((name) => name in typed)) dropped.push(...ARRAY_KINDS)
   else if (!ARRAY_KINDS.some((name) => all[name])) dropped.push('atOnce')
   if (all['everywhere'] === false) dropped.push('everywhere')
