@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net'
 import { legacyPeer } from '../../../authority/index.ts'
-import { CodedError, unixMs } from '../../../base/index.ts'
+import { CodedError, LIMITS, unixMs } from '../../../base/index.ts'
 import { LEGACY_ROUTES, type RouteName } from '../../../contract/index.ts'
 import {
   blake3Hex,
@@ -138,9 +138,6 @@ function legacyOptions({ facade }: WholeConfig): LegacyOptions {
   }
 }
 
-/** Only this many of the newest messages of the inbox are scanned. Older ones follow when these are done. */
-const ROWS_MAX = 256
-
 function createLegacyWork(host: Host, command: string): LegacyWork {
   const { config, identity, node, logger } = host
   const { workAgent } = config.facade
@@ -153,7 +150,7 @@ function createLegacyWork(host: Host, command: string): LegacyWork {
     command,
     nodeId: identity.nodeId,
     mesh: meshOf(host),
-    inbox: () => inboxOf(host, agent),
+    inbox: () => readLocalInbox(host, agent),
     submitter: node.submitter,
     attest: async (payload) => {
       const payloadBlake3Hex = await blake3Hex(Buffer.from(payload))
@@ -172,7 +169,7 @@ function handOverParts(host: Host): LegacyExecutionParts {
   const { node, clock, scheduler } = host
   return {
     mesh: meshOf(host),
-    inbox: (agent) => inboxOf(host, agent),
+    inbox: (agent) => readLocalInbox(host, agent),
     isThere: (nodeId) => {
       const found = node.authority.machine.legacy.nodes.get(nodeId)
       if (found === undefined || isSilent(found.seenUnixMs, node.authorityNow)) return false
@@ -194,11 +191,17 @@ function meshOf(host: Host): LegacyMesh {
   })
 }
 
-/** Read from this node's own state, so no other node is asked. */
-function inboxOf({ node }: Host, agent: string): StoredMessage[] {
+/** Inboxes are polled several times a second, so each message is decoded only once. */
+const decodedMessages = new WeakMap<object, StoredMessage>()
+
+/** Reads a whole inbox from the local replica, without the claims on its messages. */
+export function readLocalInbox({ node }: Host, agent: string): StoredMessage[] {
   const { mailbox } = node.authority.machine.legacy
-  const messages = mailbox.list(agent, Number.POSITIVE_INFINITY, ROWS_MAX)
-  return messages.map((message) => decodeMailMessage(message, mailbox.claimOf(message.id, node.authorityNow)))
+  return mailbox.list(agent, Number.POSITIVE_INFINITY, LIMITS.mailboxRowsMax).map((message) => {
+    const decoded = decodedMessages.get(message) ?? decodeMailMessage(message, undefined)
+    decodedMessages.set(message, decoded)
+    return decoded
+  })
 }
 
 // Simulations run legacy clients without the rest of this feature.

@@ -14,9 +14,11 @@ import { parsedPayload } from './legacy-messages.ts'
 
 /** Legacy workers poll every five seconds. A poll here costs no message, because the inbox is in the local replica. */
 const POLL_MS = 500
+/** Each acknowledgement is a write to the replicated log. Those beyond this number wait for a later poll. */
+const PENDING_ACKS_MAX = 256
 
 interface LegacyWorkInit extends LegacyItemInit {
-  /** The inbox as this node knows it, the newest message first. */
+  /** The whole inbox, newest first. Any number of messages can lie between an envelope and its cancel. */
   readonly inbox: () => readonly StoredMessage[]
   /** Read on each poll, to check whether this node still accepts work from others. */
   readonly remote: { readonly lends: boolean }
@@ -27,6 +29,7 @@ export class LegacyWork {
   private readonly init: LegacyWorkInit
   /** By the id of the row. */
   private readonly items = new Map<number, LegacyItem>()
+  private readonly pendingAcks = new Set<number>()
   private readonly stopping = new AbortController()
   private stopPolling: StopTimer | undefined
 
@@ -48,24 +51,23 @@ export class LegacyWork {
     const { lends } = this.init.remote
     if (!lends && this.items.size === 0) return
     const rows = this.init.inbox()
-    const cancelled = this.takeBack(rows)
+    const cancelled = this.applyCancels(rows)
     if (!lends) return
     for (const row of rows.toReversed()) {
-      if (this.items.size >= LIMITS.legacyTasksMax) return
+      if (this.items.size >= LIMITS.legacyTasksMax || this.pendingAcks.size >= PENDING_ACKS_MAX) return
       if (row.type === ENVELOPE_TYPE && !this.items.has(row.id)) this.take(row, cancelled)
     }
   }
 
-  /** Applies the cancel messages in the inbox. @returns the idempotency keys of the cancelled tasks. */
-  private takeBack(rows: readonly StoredMessage[]): ReadonlySet<string> {
+  /** @returns the idempotency keys of the cancelled tasks. */
+  private applyCancels(rows: readonly StoredMessage[]): ReadonlySet<string> {
     const keys = new Set<string>()
-    for (const row of rows) {
-      if (row.type !== CANCEL_TYPE) continue
-      const cancel = parsedPayload(remoteTaskCancel, row)
-      if (cancel !== undefined) keys.add(cancel.idempotency_key)
-      const isOpen = rows.some((one) => one.type === ENVELOPE_TYPE && keyOf(one) === cancel?.idempotency_key)
+    const openKeys = new Set(rows.filter(({ type }) => type === ENVELOPE_TYPE).map(keyOf))
+    for (const row of rows.filter(({ type }) => type === CANCEL_TYPE)) {
+      const key = keyOf(row)
+      if (key !== undefined) keys.add(key)
       // The cancel message must stay as long as its envelope, so that the node that runs the task can read it.
-      if (!isOpen) this.acknowledge(row)
+      if (!openKeys.has(key)) this.acknowledge(row)
     }
     for (const item of this.items.values()) if (keys.has(item.key)) item.cancel()
     return keys
@@ -86,7 +88,12 @@ export class LegacyWork {
   }
 
   private acknowledge({ receiver, id }: StoredMessage): void {
-    this.init.mesh.acknowledge(receiver, id).catch((thrown: unknown) => this.failed({ id }, thrown))
+    if (this.pendingAcks.has(id) || this.pendingAcks.size >= PENDING_ACKS_MAX) return
+    this.pendingAcks.add(id)
+    this.init.mesh
+      .acknowledge(receiver, id)
+      .catch((thrown: unknown) => this.failed({ id }, thrown))
+      .finally(() => this.pendingAcks.delete(id))
   }
 
   /** The row is still there, so the next poll retries it. */
@@ -97,5 +104,12 @@ export class LegacyWork {
   }
 }
 
-const keyOf = (row: StoredMessage): string | undefined =>
-  parsedPayload(remoteTaskEnvelope, row)?.idempotency_key
+const parsedKeys = new WeakMap<StoredMessage, string | undefined>()
+
+/** The idempotency key of an envelope or a cancel. Cached, because every poll needs the keys of all rows. */
+function keyOf(row: StoredMessage): string | undefined {
+  const schema = row.type === CANCEL_TYPE ? remoteTaskCancel : remoteTaskEnvelope
+  if (!parsedKeys.has(row))
+    parsedKeys.set(row, parsedPayload<{ idempotency_key: string }>(schema, row)?.idempotency_key)
+  return parsedKeys.get(row)
+}

@@ -1,0 +1,33 @@
+/** How a node polls the inbox of a legacy orchestrator. */
+import { expect, it, vi } from 'vitest'
+import { silentLogger } from '../../../src/base/index.ts'
+import { CANCEL_TYPE, ENVELOPE_TYPE } from '../../../src/contract/index.ts'
+import { readLocalInbox } from '../../../src/features/legacy/node/index.ts'
+import { encodeMailMessage } from '../../../src/features/legacy/node/legacy-messages.ts'
+import { LegacyWork } from '../../../src/features/legacy/node/legacy-work.ts'
+
+const payload = JSON.stringify({ idempotency_key: 'key', task_id: 1, payload: '' })
+const others = Array.from({ length: 300 }, () => 'other')
+
+it.each([
+  ['between the envelope and the cancel', [ENVELOPE_TYPE, ...others, CANCEL_TYPE]],
+  ['after the cancel', [ENVELOPE_TYPE, CANCEL_TYPE, ...others]],
+])('discards a cancelled task with 300 messages %s', (_, types) => {
+  const rows = types.map((type, at) => ({
+    id: at + 1,
+    ...encodeMailMessage({ sender: '1', receiver: '2', type, payload, priority: 128 }),
+  }))
+  const mailbox = { list: (_agent: string, _before: number, max: number) => rows.toReversed().slice(0, max) }
+  const host = { node: { authority: { machine: { legacy: { mailbox } } } } }
+  const acknowledge = vi.fn(async () => undefined)
+
+  new LegacyWork({
+    inbox: () => readLocalInbox(host as never, '2'),
+    mesh: { acknowledge },
+    remote: { lends: true },
+    logger: silentLogger,
+    scheduler: { every: (_ms: number, poll: () => void) => poll() },
+  } as never).start()
+
+  expect(acknowledge.mock.calls).toEqual([['2', 1]])
+})
