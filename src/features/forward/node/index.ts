@@ -22,7 +22,7 @@ export function create(host: Host): FeatureParts<typeof FORWARD_CALLS> {
     noSuchNode: (name) => noSuchNode(name, registry.names()),
     findTask: (id) => node.submitter.get(id) ?? followElsewhere(host, id),
     isTooOld: (peer) => node.features.lacks(peer, 'forwards'),
-    nodePorts: () => [config.peerPort, config.facadePort, ...urls().flatMap(portsIn)],
+    nodePorts: () => [config.peerPort, config.facadePort, ...urls().flatMap(parseAddressPorts)],
   })
   return {
     handlers: {
@@ -59,6 +59,8 @@ async function followElsewhere({ control, scheduler, registry }: Host, id: TaskI
   return { task }
 }
 
-/** The port of a multiaddr or URL. */
-const portsIn = (address: string): readonly number[] =>
-  [...address.matchAll(/(?:\/tcp\/|:)(\d+)/g)].map(([, port]) => Number(port))
+/** The TCP ports of a multiaddr, or the port of a URL. */
+export function parseAddressPorts(address: string): readonly number[] {
+  const pattern = address.startsWith('/') ? /\/tcp\/(\d+)/g : /:(\d+)(?:\/|$)/g
+  return Array.from(address.matchAll(pattern), ([, port]) => Number(port))
+}
