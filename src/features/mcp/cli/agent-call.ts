@@ -1,7 +1,11 @@
 /** One call of a tool: who makes it, and how it reaches the node. */
+
 import { CodedError, toCodedError } from '../../../base/index.ts'
 import { Cli, type CliIo } from '../../../cli/index.ts'
+import { optionName } from '../../../node/task-options/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
+import { withToolNames } from '../core/hints.ts'
+import { truncateAgentText } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
 
 export interface AgentCall {
@@ -65,4 +69,10 @@ export async function withCallTimeout<Result>(
   } finally {
     clearTimeout(timer)
   }
+}
+
+/** Replaces the commands and flags in a CLI message with tools and their arguments, and truncates the result. */
+export function formatForAgent({ taskOptions }: Pick<Cli, 'taskOptions'>, text: string): string {
+  const flags = taskOptions.filter(({ tool }) => tool !== undefined).map(optionName)
+  return truncateAgentText(withToolNames(text, ['files', ...flags]))
 }

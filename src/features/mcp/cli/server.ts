@@ -13,12 +13,12 @@ import { type Cli, type CliDeps, type MeshOptions, resolveMeshOptions } from '..
 import { printable } from '../../../cli/render/index.ts'
 import { sanitizeAgentName } from '../../../node/control/index.ts'
 import { buildToolJsonSchema } from '../core/arguments.ts'
-import { withToolNames } from '../core/hints.ts'
 import { truncateAgentText } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
 import {
   type AgentCall,
   createCapturingCli,
+  formatForAgent,
   refuseOldNode,
   unlessAborted,
   withCallTimeout,
@@ -141,8 +141,9 @@ class ToolCalls {
 }
 
 /** Adds the option that selects the mesh, without which the command in a hint would act on a different mesh. */
-function sentenceFor(error: CodedError, { dataDir, meshWords }: Cli): string {
-  const [message, hint] = [withToolNames(error.message), withToolNames(error.hint)]
+function sentenceFor(error: CodedError, cli: Cli): string {
+  const { dataDir, meshWords } = cli
+  const [message, hint] = [formatForAgent(cli, error.message), formatForAgent(cli, error.hint)]
   const needsMesh = dataDir !== '' && meshWords.length > 0 && /`populi (?!mcp)/.test(hint)
-  return `${truncateAgentText(message)}; ${truncateAgentText(hint)}${needsMesh ? ` (add \`${commandLine(meshWords)}\`)` : ''}.`
+  return `${message}; ${hint}${needsMesh ? ` (add \`${commandLine(meshWords)}\`)` : ''}.`
 }

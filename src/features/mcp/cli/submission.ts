@@ -17,10 +17,8 @@ import { formatUpload, formatUploadWarnings } from '../../../cli/render/index.ts
 import type { RunRequest } from '../../../node/control/index.ts'
 import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
 import { flag, number, shellLine, text, texts } from '../core/arguments.ts'
-import { withToolNames } from '../core/hints.ts'
-import { truncateAgentText } from '../core/results.ts'
 import { gpusOf, isAgentTask, isInside, resolveAllowedMachine, sessionOf } from '../core/rights.ts'
-import { type AgentCall, createCapturingCli } from './agent-call.ts'
+import { type AgentCall, createCapturingCli, formatForAgent } from './agent-call.ts'
 
 export const TASK_TOOL_ARGUMENTS = {
   command: shellLine.describe(
@@ -69,7 +67,7 @@ export async function submitAgentTask(
   const { sent } = task.folder ?? {}
   if (sent !== undefined)
     notes.push(formatUpload(sent, request.folder?.inside), ...formatUploadWarnings(sent, request))
-  return { id: task.taskId, notes: notes.map((notice) => truncateAgentText(withToolNames(notice))) }
+  return { id: task.taskId, notes: notes.map((notice) => formatForAgent(call.cli, notice)) }
 }
 
 /** Only for a node of version 0.3, which ignores `sessionGpus`. */

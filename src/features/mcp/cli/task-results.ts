@@ -1,6 +1,7 @@
 /** Formats a task and its output as tool results. */
 
 import { commandLine, LIMITS, type TaskId } from '../../../base/index.ts'
+import type { Cli } from '../../../cli/index.ts'
 import {
   formatDownloadRemarks,
   formatDownloadSummary,
@@ -9,12 +10,13 @@ import {
   formatReasonSentence,
 } from '../../../cli/render/index.ts'
 import type { LogEvent, TaskDetailView, TaskView } from '../../../node/control/index.ts'
-import { shellHints, withToolNames } from '../core/hints.ts'
+import { shellHints } from '../core/hints.ts'
 import { decodeOutputPage, truncateAgentList, truncateAgentText } from '../core/results.ts'
 import { isAgentTask } from '../core/rights.ts'
 import type { AgentCall } from './agent-call.ts'
+import { formatForAgent } from './agent-call.ts'
 
-export function buildTaskSummary(task: TaskView): object {
+export function buildTaskSummary(cli: Cli, task: TaskView): object {
   const { taskId, name, state, node, exitCode, signal, error } = task
   return {
     task: taskId,
@@ -23,7 +25,7 @@ export function buildTaskSummary(task: TaskView): object {
     machine: node,
     exitCode,
     signal,
-    error: error && truncateAgentText(withToolNames(error)),
+    error: error && formatForAgent(cli, error),
   }
 }
 
@@ -48,9 +50,9 @@ export async function buildTaskReport(
   const left = formatLeftoverProcesses(task)
   const isUnplaced = task.node === undefined && task.state !== 'cancelled'
   return {
-    ...buildTaskSummary(task),
+    ...buildTaskSummary(call.cli, task),
     ended: task.endedUnixMs !== undefined,
-    files: files.length === 0 ? undefined : truncateAgentText(withToolNames(files.join('; '))),
+    files: files.length === 0 ? undefined : formatForAgent(call.cli, files.join('; ')),
     downloaded: downloadedBy(task),
     warning:
       left &&
@@ -84,7 +86,7 @@ async function explanationOf({ cli }: AgentCall, { taskId, node }: TaskView): Pr
     why: truncateAgentText([...reasons.map(formatReasonSentence), ...conditions].join('; ')),
   }))
   return {
-    explanation: now && truncateAgentText(withToolNames(now)),
+    explanation: now && formatForAgent(cli, now),
     ahead,
     machines: node === undefined ? truncateAgentList(verdicts) : undefined,
   }

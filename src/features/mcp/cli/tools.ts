@@ -64,7 +64,7 @@ const READING = {
       const newest = page.tasks.toSorted((one, other) => other.createdUnixMs - one.createdUnixMs)
       return {
         tasks: truncateAgentList(
-          newest.map((one) => ({ ...buildTaskSummary(one), command: commandOf(one) })),
+          newest.map((one) => ({ ...buildTaskSummary(cli, one), command: commandOf(one) })),
         ),
       }
     },

@@ -10,19 +10,21 @@ const TOOLS: Readonly<Record<string, string>> = {
   wait: 'wait',
   cancel: 'cancel',
 }
-const ARGUMENT =
-  /(?<![\w-]|`populi\s[^`]*)--(files|with|on|gpus|gpu-kind|min-vram|cores|memory|image|env|timeout|name)\b(?!-)(?: ([^`]+)(?=`))?/g
+/** Matches one of the flags, unless it is part of a `populi` command. A value is captured only before a closing backtick. */
+const flagPattern = (flags: readonly string[]): RegExp =>
+  new RegExp(`(?<![\\w-]|\`populi\\s[^\`]*)--(${flags.join('|')})\\b(?!-)(?: ([^\`]+)(?=\`))?`, 'g')
 
-export const withToolNames = (text: string): string =>
+/** @param flags the flags that are also tool arguments, such as `gpu-kind`. */
+export const withToolNames = (text: string, flags: readonly string[]): string =>
   text
     .replace(/`populi files \S+ --get`/g, 'the tool `files`')
     .replace(/`populi cp [^`]*`/g, 'a command that copies it into the folder')
     .replace(/`populi\s(\w+)[^`]*`/g, (all, name: string) =>
       Object.hasOwn(TOOLS, name) ? `the tool \`${TOOLS[name]}\`` : all,
     )
-    .replace(ARGUMENT, (_, name: string, value: string | undefined, at: number, all: string) => {
+    .replace(flagPattern(flags), (_, name: string, value: string | undefined, at: number, all: string) => {
       const rest = value === undefined ? '' : `${all[at - 1] === '`' ? ':' : ''} ${value}`
-      return name.replace('-', '_') + rest
+      return name.replaceAll('-', '_') + rest
     })
 
 interface Ended {
