@@ -103,7 +103,7 @@ export function validateDecoded<Schema extends z.ZodType>(
   value: unknown,
   what: string,
 ): z.output<Schema> {
-  const result = outcome(schema, value, what)
+  const result = safeParse(schema, value, what)
   if (result.success) return result.data
   const issue = result.error.issues[0]
   const where = issue === undefined || issue.path.length === 0 ? 'the message' : issue.path.join('.')
@@ -113,7 +113,7 @@ export function validateDecoded<Schema extends z.ZodType>(
   })
 }
 
-function outcome<Schema extends z.ZodType>(schema: Schema, value: unknown, what: string) {
+function safeParse<Schema extends z.ZodType>(schema: Schema, value: unknown, what: string) {
   try {
     return schema.safeParse(value)
   } catch (cause) {

@@ -76,6 +76,9 @@ export function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(ERRORS, code)
 }
 
+export const isErrorWithCode = (thrown: unknown, ...codes: readonly ErrorCode[]): thrown is CodedError =>
+  thrown instanceof CodedError && codes.includes(thrown.code)
+
 /** All entries of the registry, for the documentation and for tests. */
 export function errorEntries(): readonly (readonly [ErrorCode, ErrorEntry])[] {
   return Object.entries(ERRORS) as [ErrorCode, ErrorEntry][]

@@ -32,6 +32,7 @@ export {
   type ErrorShape,
   errorEntries,
   isErrorCode,
+  isErrorWithCode,
   toCodedError,
 } from './errors.ts'
 export { EVENT_KINDS, EVENT_TYPES, type EventKind, type EventType, type KindOf } from './event-types.ts'
@@ -67,4 +68,5 @@ export { isSecretVariable } from './secret-variables.ts'
 export { raceStaggered } from './side-by-side.ts'
 export { formatMemory, formatSize, SIZE_UNITS } from './size-text.ts'
 export { TASK_STATES, UNFINISHED_TASK_STATES } from './task-states.ts'
-export { KiB, MiB } from './units.ts'
+export { tryOrUndefined } from './try-or-undefined.ts'
+export { DAY_MS, KiB, MINUTE_MS, MiB, SECOND_MS } from './units.ts'

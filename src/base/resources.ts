@@ -16,7 +16,7 @@ export type GpuKind = (typeof GPU_KINDS)[number]
 /** `any`: either kind, but the same for all GPUs of the task. */
 export const GPU_KIND_CHOICES = [...GPU_KINDS, 'any'] as const
 
-const neededSchema = z.object({
+const declaredResourcesSchema = z.object({
   /** GPUs that only this task may use. Without any, it sees no GPU. */
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
   /** Workers default to `nvidia`, as older versions do. A submitter sets `amd` if its mesh has only AMD GPUs. */
@@ -53,10 +53,10 @@ const neededSchema = z.object({
     )
     .optional(),
 })
-export type Resources = Readonly<z.output<typeof neededSchema>>
+export type Resources = Readonly<z.output<typeof declaredResourcesSchema>>
 
 /** A GPU requirement without `gpus` implies one GPU. */
-export const resourcesSchema = neededSchema.transform((needed): Resources => {
+export const resourcesSchema = declaredResourcesSchema.transform((needed): Resources => {
   const { gpus, gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu } = needed
   const aboutGpus = [gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu]
   const asksForOne = gpus === undefined && aboutGpus.some((value) => value !== undefined && value !== false)

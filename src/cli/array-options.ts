@@ -6,6 +6,7 @@ import type { RunRequest } from '../node/control/index.ts'
 import type { ArrayIndices } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { checkNodeSupportsOptions, isOlderNode } from './older-node.ts'
+import { listGivenOptions } from './options.ts'
 import { printable } from './render/index.ts'
 import { reasonText } from './render/task.ts'
 
@@ -26,7 +27,7 @@ export async function applyArrayOptions(
   request: RunRequest,
 ): Promise<RunRequest> {
   const { array, each, everywhere, atOnce = array?.atOnce } = options
-  const [kind, other] = given({ '--array': array, '--each': each, '--everywhere': everywhere })
+  const [kind, other] = listGivenOptions({ '--array': array, '--each': each, '--everywhere': everywhere })
   if (kind === undefined && atOnce !== undefined)
     throw new CodedError('input.invalid', {
       field: '--at-once',
@@ -72,12 +73,9 @@ function placeholderWarning(kind: string, argv: readonly string[]): string | und
   )
 }
 
-const given = (options: Readonly<Record<string, unknown>>): readonly string[] =>
-  Object.keys(options).filter((name) => options[name] !== undefined)
-
 /** @throws CodedError `task.options_clash` when any option in `others` was given. */
 export function refuseConflictingOptions(option: string, others: Readonly<Record<string, unknown>>): void {
-  const [other] = given(others)
+  const [other] = listGivenOptions(others)
   if (other !== undefined) throw new CodedError('task.options_clash', { option, other })
 }
 

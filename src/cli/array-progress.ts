@@ -3,25 +3,24 @@
 import type { TaskId } from '../base/index.ts'
 import type { TaskView } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
-import { cutText } from './render/index.ts'
+import { ProgressLine } from './progress-line.ts'
 import { duration } from './render/time.ts'
 
 const POLL_MS = 500
 const BAR_CELLS = 20
 /** The time left is estimated from recent completions, because machines come and go. `ends` widens the window for slow array members. */
 const WINDOW = { ms: 60_000, ends: 50 }
-const CLEAR = '\r\x1b[K'
 
 type Counts = NonNullable<TaskView['array']>
 
-export class ArrayProgress {
+export class ArrayProgress extends ProgressLine {
   private readonly cli: Cli
   /** One sample for each change in the number of ended array members. */
   private readonly samples: { readonly atMs: number; readonly ended: number }[] = []
-  private isShown = false
   private isOver = false
 
   constructor(cli: Cli) {
+    super(cli.io.stderr)
     this.cli = cli
   }
 
@@ -34,15 +33,8 @@ export class ArrayProgress {
       const tasks = await Promise.all(arrays.map((id) => client.task(id))).catch(() => undefined)
       if (tasks === undefined) continue
       arrays = tasks.flatMap(({ taskId, array }) => (array === undefined ? [] : taskId))
-      if (arrays.length > 0) await this.draw(tasks).catch(() => undefined)
+      if (arrays.length > 0) await this.drawBar(tasks).catch(() => undefined)
     }
-  }
-
-  /** Clears the line before other text is printed. */
-  async clear(): Promise<void> {
-    if (!this.isShown) return
-    this.isShown = false
-    await this.cli.io.stderr.write(CLEAR)
   }
 
   async end(): Promise<void> {
@@ -50,7 +42,7 @@ export class ArrayProgress {
     await this.clear()
   }
 
-  private async draw(tasks: readonly TaskView[]): Promise<void> {
+  private async drawBar(tasks: readonly TaskView[]): Promise<void> {
     const sum = (field: keyof Counts): number =>
       tasks.reduce((all, { array }) => all + (array?.[field] ?? 0), 0)
     const [size, failed, running] = [sum('size'), sum('failed'), sum('running')]
@@ -65,10 +57,7 @@ export class ArrayProgress {
       ...(failed === 0 ? [] : [`${failed} failed`]),
       ...(leftMs === undefined || running === 0 ? [] : [`${duration(leftMs)} left`]),
     ]
-    const { stderr } = this.cli.io
-    const text = `[${'#'.repeat(cells).padEnd(BAR_CELLS, '-')}] ${facts.join(', ')}`
-    this.isShown = true
-    await stderr.write(`${CLEAR}${cutText(text, (stderr.columns ?? 80) - 1)}`)
+    await this.draw(`[${'#'.repeat(cells).padEnd(BAR_CELLS, '-')}] ${facts.join(', ')}`)
   }
 
   private leftMs(ended: number, size: number): number | undefined {

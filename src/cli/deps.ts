@@ -30,7 +30,7 @@ export interface CliDeps {
   readonly isInUse: typeof isStoreInUse
   readonly checkOwnInvite: typeof checkOwnInvite
   /** @throws CodedError `store.absent`, `node.left`, `node.ended`, `store.…` */
-  readMembership(dataDir: string): Promise<EnrolledNode & { readonly isFounder: boolean }>
+  readMembership(dataDir: string): Promise<MeshMachine>
   /** Saves settings to `populi.toml` while no node runs. @returns their keys. @throws CodedError `config.…` */
   keepSettings(dataDir: string, settings: ConfigFlags): Promise<readonly string[]>
   /** @throws CodedError `store.exists`, `input.invalid` */
@@ -78,6 +78,10 @@ export interface EnrolledNode extends Membership {
   readonly scopeId: string
   readonly peerId: string
   readonly dataDir: string
+}
+
+export interface MeshMachine extends EnrolledNode {
+  readonly isFounder: boolean
 }
 
 export interface CliNode {

@@ -26,7 +26,7 @@ export async function reportError(thrown: unknown, cli: Cli, called: string): Pr
     if (cli.json) await cli.io.stdout.write(`${toJson({ error: error.toShape() })}\n`)
     const help = `correct it and try again; \`${called} --help\` describes the options`
     const hint = error.code === 'input.invalid' ? help : error.hint
-    const log = error.code === 'internal' ? logLine(cli.io) : ''
+    const log = error.code === 'internal' ? detailLine(cli.io, 'log', 'standard error of `populi up`') : ''
     await cli.say(
       lines(cli.io, error.message, hint) + log + projectLine(cli, error) + profileLine(cli, error),
     )
@@ -36,26 +36,28 @@ export async function reportError(thrown: unknown, cli: Cli, called: string): Pr
   return error.exitCode
 }
 
-function lines(io: CliIo, sentence: string, hint: string): string {
-  const paint = paintFor(io, io.stderr)
-  return `${paint('red', 'populi:')} ${printable(sentence)}\n  ${paint('dim', 'hint:')} ${printable(hint)}\n`
-}
+const lines = (io: CliIo, sentence: string, hint: string): string =>
+  `${paintFor(io, io.stderr)('red', 'populi:')} ${printable(sentence)}\n${detailLine(io, 'hint', hint)}`
+
+const detailLine = (io: CliIo, label: string, text: string): string =>
+  `  ${paintFor(io, io.stderr)('dim', `${label}:`)} ${printable(text)}\n`
 
 /** An option from a `populi.project.toml` may be the reason why a call is wrong or was refused. */
 function projectLine({ io, project }: Cli, { code, exitCode }: CodedError): string {
   if (project === undefined || code === 'store.absent' || ![2, 3, 4].includes(exitCode)) return ''
-  return `  ${paintFor(io, io.stderr)('dim', 'project:')} ${printable(project)}\n`
+  return detailLine(io, 'project', project)
 }
 
 /** Without `--profile`, the command in a hint would act on another mesh. */
 function profileLine({ io, profile }: Cli, { code, hint }: CodedError): string {
   if (profile === undefined || !hint.includes('`populi ')) return ''
   const others = code === 'store.absent' ? '; `populi profiles` lists the existing ones' : ''
-  return `  ${paintFor(io, io.stderr)('dim', 'profile:')} on this machine, use \`--profile ${profile}\` with these commands${others}\n`
+  return detailLine(
+    io,
+    'profile',
+    `on this machine, use \`--profile ${profile}\` with these commands${others}`,
+  )
 }
-
-const logLine = (io: CliIo): string =>
-  `  ${paintFor(io, io.stderr)('dim', 'log:')} standard error of \`populi up\`\n`
 
 /**
  * Reports a mistake that commander found in the arguments. Commander also ends `--help` and `--version` by throwing, and those are not errors.

@@ -1,11 +1,13 @@
 /** The local terminal, which shows the terminal of a remote command. */
+
 import { openSync } from 'node:fs'
 import { isatty, ReadStream } from 'node:tty'
+import { tryOrUndefined } from '../base/index.ts'
 import type { WindowSize } from '../node/control/index.ts'
 
 const STREAMS = ['stdin', 'stdout', 'stderr'] as const
 /** Resets the terminal modes that an interrupted program had no chance to restore. */
-const IN_ORDER = [
+const RESET_MODES = [
   '\x1b[?47l', // the normal screen
   '\x1b7\x1b[r\x1b8', // all lines scroll; this moves the cursor, so its place is kept
   '\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?1004l', // no reports of the mouse and of the focus
@@ -52,7 +54,7 @@ export function createLocalTerminal(): LocalTerminal {
         ...(keyboard === undefined ? {} : { keys: new ReadStream(keyboard) }),
         restore: (isCutOff) => {
           restore()
-          if (isCutOff) output.write(IN_ORDER)
+          if (isCutOff) output.write(RESET_MODES)
         },
       }
     },
@@ -60,10 +62,4 @@ export function createLocalTerminal(): LocalTerminal {
 }
 
 /** @returns a descriptor of the controlling terminal, from which programs like `less` also read keys; `undefined` without one. */
-function openKeyboard(): number | undefined {
-  try {
-    return openSync('/dev/tty', 'r')
-  } catch {
-    return undefined
-  }
-}
+const openKeyboard = (): number | undefined => tryOrUndefined(() => openSync('/dev/tty', 'r'))

@@ -4,6 +4,7 @@ import { CodedError } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { findUsedOptions, optionName } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
+import { listGivenOptions } from './options.ts'
 
 /** Options that an older version lacks, each with its value, or `undefined` if it was not given. */
 type NewerOptions = Readonly<Record<string, unknown>>
@@ -25,7 +26,7 @@ export async function checkNodeSupportsOptions(
   newer: NewerOptions,
   since: '0.2' | '0.3' | '0.4' = '0.2',
 ): Promise<void> {
-  const given = Object.entries(newer).flatMap(([option, value]) => (value === undefined ? [] : [option]))
+  const given = listGivenOptions(newer)
   if (given.length === 0 || !(await isOlderNode(cli, since))) return
   const { version } = await cli.client.status()
   throw new CodedError('control.older_node', { version, options: given.join(' and ') })

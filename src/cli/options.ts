@@ -113,3 +113,6 @@ export const usualDataDirectory = ({ env }: CliIo): string =>
   join(env['XDG_DATA_HOME'] || join(env['HOME'] || homedir(), '.local', 'share'), 'populi')
 
 export const attemptOption = numberOption('--attempt', Number.MAX_SAFE_INTEGER, 1)
+
+export const listGivenOptions = (options: Readonly<Record<string, unknown>>): readonly string[] =>
+  Object.keys(options).filter((name) => options[name] !== undefined)

@@ -3,6 +3,7 @@
 import { fstatSync, type Stats, statSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isatty } from 'node:tty'
+import { tryOrUndefined } from '../base/index.ts'
 import { openPeekableInput } from '../os/index.ts'
 import { type PassedInput, PeekedInput, streamedInput } from './passed-input.ts'
 
@@ -31,10 +32,4 @@ export async function hasUnreadInput(): Promise<boolean> {
 }
 
 /** `undefined` when the descriptor is closed. */
-function statOf(descriptor: number): Stats | undefined {
-  try {
-    return fstatSync(descriptor)
-  } catch {
-    return undefined
-  }
-}
+const statOf = (descriptor: number): Stats | undefined => tryOrUndefined(() => fstatSync(descriptor))

@@ -1,7 +1,8 @@
 /** Profiles are names for data directories, so that one machine can belong to several meshes (docs/guides/mesh-file.md). */
+
 import { lstatSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { CodedError } from '../base/index.ts'
+import { CodedError, tryOrUndefined } from '../base/index.ts'
 import { parseValueOrThrow, Refused, wordKind } from '../base/values/index.ts'
 import type { CliIo } from './io.ts'
 import { dataDirectory, usualDataDirectory } from './options.ts'
@@ -50,37 +51,32 @@ export function resolveMeshOptions(
 
 /** The profiles whose folders exist. */
 export function profilesOf(io: CliIo): readonly Profile[] {
-  const named = attempt(() => readdirSync(profilesFolder(io)))?.filter((name) => NAME.read(name) === name)
+  const named = tryOrUndefined(() => readdirSync(profilesFolder(io)))?.filter(
+    (name) => NAME.read(name) === name,
+  )
   return [...new Set([DEFAULT_PROFILE, DEV_PROFILE, ...(named ?? []).sort()])].flatMap((profile) => {
     const dataDir = folderOf(profile, io)
-    return dataDir !== undefined && attempt(() => lstatSync(dataDir)) ? [{ profile, dataDir }] : []
+    return dataDir !== undefined && tryOrUndefined(() => lstatSync(dataDir)) ? [{ profile, dataDir }] : []
   })
 }
 
 function folderOf(profile: string, io: CliIo): string | undefined {
   if (profile === DEFAULT_PROFILE) return usualDataDirectory(io)
-  return profile === DEV_PROFILE ? attempt(() => devAround(io.cwd, io)) : join(profilesFolder(io), profile)
+  return profile === DEV_PROFILE
+    ? tryOrUndefined(() => findDevDataDir(io.cwd, io))
+    : join(profilesFolder(io), profile)
 }
 
 /** Searches upwards for a dev data directory that this account owns. Commands must not go to another user's node, such as one in /tmp. */
-function devAround(folder: string, io: CliIo): string | undefined {
+function findDevDataDir(folder: string, io: CliIo): string | undefined {
   const dataDir = devDataDirectory(folder)
-  const found = attempt(() => lstatSync(dataDir))
+  const found = tryOrUndefined(() => lstatSync(dataDir))
   if (found?.isDirectory() && found.uid === (io.account ?? found.uid)) return dataDir
-  return dirname(folder) === folder ? undefined : devAround(dirname(folder), io)
+  return dirname(folder) === folder ? undefined : findDevDataDir(dirname(folder), io)
 }
 
-/** Ignores errors: a missing or unreadable folder has no profile. */
-function attempt<Found>(read: () => Found): Found | undefined {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
-}
-
-/** The read-only commands. All others are assumed to change state. */
-const ONLY_LOOKING: ReadonlySet<string> = new Set([
+/** All other commands are assumed to change state. */
+const READ_ONLY_COMMANDS: ReadonlySet<string> = new Set([
   ...['status', 'top', 'doctor', 'nodes', 'leases', 'tasks', 'task', 'explain', 'logs', 'wait', 'events'],
   ...['audit', 'reactions', 'schedules', 'list', 'show', 'orders', 'check', 'profiles', 'depends', 'version'],
 ])
@@ -91,7 +87,7 @@ const ONLY_LOOKING: ReadonlySet<string> = new Set([
  * @param verb the last word of the command's name.
  */
 export function meshNotice(verb: string, { profile, dataDir }: MeshOptions, io: CliIo): string | undefined {
-  if (ONLY_LOOKING.has(verb)) return undefined
+  if (READ_ONLY_COMMANDS.has(verb)) return undefined
   const isOneOfSeveral = (): boolean =>
     dataDir === usualDataDirectory(io) && profilesOf(io).some((one) => one.profile !== DEFAULT_PROFILE)
   if (profile === undefined && !isOneOfSeveral()) return undefined

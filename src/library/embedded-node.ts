@@ -290,7 +290,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
     if (refusal !== undefined) throw refusal
     if (config.witness) throw new CodedError('node.witness')
     checkRequestedNode(call.on, registry.names())
-    const demand = checkedDemand(call.demand)
+    const demand = parseRequirements(call.demand)
     const mayRunHere = 'command' in call || functions.has(call.function)
     return {
       work: 'command' in call ? commandWork(call) : functionWork(call),
@@ -347,7 +347,7 @@ function warnOfUnused(call: object): void {
   }
 }
 
-function checkedDemand(demand: Demand = {}): Demand {
+function parseRequirements(demand: Demand = {}): Demand {
   refuseMisspelt(demand, Object.keys(demandSchema.shape), 'the demand of a task')
   refuseMisspelt(demand.resources ?? {}, Object.keys(resourcesSchema.in.shape), 'the resources of a task')
   const { data, error } = demandSchema.safeParse(demand)

@@ -26,7 +26,7 @@ export function createLogger({ level, base, destination }: LoggerInit): Logger {
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }), log: redactedFields },
   }
-  return destination === undefined ? logToStandardError(options) : new PinoLogger(pino(options, destination))
+  return destination === undefined ? logToStandardError(options) : wrapPino(pino(options, destination))
 }
 
 /** One for the whole process, because several nodes may run in it. */
@@ -34,36 +34,16 @@ let standardError: LogOutput | undefined
 
 function logToStandardError(options: LoggerOptions): Logger {
   standardError ??= new LogOutput(2)
-  const logger = new PinoLogger(pino(options, standardError))
+  const logger = wrapPino(pino(options, standardError))
   standardError.onLost = (lostLines) =>
     logger.warn({ lostLines }, 'log lines were lost: standard error was not read, or could not be written')
   return logger
 }
 
-class PinoLogger implements Logger {
-  private readonly pino: Pino
-
-  constructor(pino: Pino) {
-    this.pino = pino
-  }
-
-  debug(fields: LogFields, message: string): void {
-    this.pino.debug(fields, message)
-  }
-
-  info(fields: LogFields, message: string): void {
-    this.pino.info(fields, message)
-  }
-
-  warn(fields: LogFields, message: string): void {
-    this.pino.warn(fields, message)
-  }
-
-  error(fields: LogFields, message: string): void {
-    this.pino.error(fields, message)
-  }
-
-  child(fields: LogFields): Logger {
-    return new PinoLogger(this.pino.child(redactedFields(fields)))
-  }
-}
+const wrapPino = (inner: Pino): Logger => ({
+  debug: (fields, message) => inner.debug(fields, message),
+  info: (fields, message) => inner.info(fields, message),
+  warn: (fields, message) => inner.warn(fields, message),
+  error: (fields, message) => inner.error(fields, message),
+  child: (fields) => wrapPino(inner.child(redactedFields(fields))),
+})

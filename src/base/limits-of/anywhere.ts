@@ -1,6 +1,4 @@
-import { MiB } from '../units.ts'
-
-const DAY_MS = 86_400_000
+import { DAY_MS, MiB } from '../units.ts'
 
 /** The part of the limits about tasks of other machines, the history, and keepers. */
 export const ANYWHERE_LIMITS = {

@@ -1,11 +1,7 @@
 /** Reads and prints durations. */
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../units.ts'
 import { parseDecimal } from './number.ts'
 import { Refused, type ValueKind, wordKind } from './value.ts'
-
-const SECOND_MS = 1000
-const MINUTE_MS = 60 * SECOND_MS
-const HOUR_MS = 60 * MINUTE_MS
-const DAY_MS = 24 * HOUR_MS
 
 const UNITS: readonly (readonly [ms: number, names: RegExp])[] = [
   [1, /^(ms|msecs?|millis|milliseconds?)$/],
@@ -86,7 +82,8 @@ function spanOf(text: string): number | Refused {
   return Math.round(sumMs)
 }
 
-const SHOWN = [
+/** The units in which durations are printed, largest first. */
+export const DURATION_UNITS = [
   ['d', DAY_MS],
   ['h', HOUR_MS],
   ['min', MINUTE_MS],
@@ -96,10 +93,10 @@ const SHOWN = [
 /** Prints a duration in its two largest units: `400 ms`, `3 min 5 s`, `2 d 3 h`. `durationKind` can read the result. */
 export function formatDuration(ms: number): string {
   if (ms < SECOND_MS) return `${Math.max(0, Math.floor(ms))} ms`
-  const first = SHOWN.findIndex(([, size]) => ms >= size)
+  const first = DURATION_UNITS.findIndex(([, size]) => ms >= size)
   let rest = ms
   const parts: string[] = []
-  for (const [unit, size] of SHOWN.slice(first, first + 2)) {
+  for (const [unit, size] of DURATION_UNITS.slice(first, first + 2)) {
     const count = Math.floor(rest / size)
     rest -= count * size
     if (count > 0) parts.push(`${count} ${unit}`)

@@ -1,7 +1,7 @@
 /** base/values: one reader for each kind of value that people write. */
 export { isLoopback, isWildcard, listenKind, splitHostPort } from './address.ts'
 export { choiceKind } from './choice.ts'
-export { durationKind, durationMsKind, formatDuration } from './duration.ts'
+export { DURATION_UNITS, durationKind, durationMsKind, formatDuration } from './duration.ts'
 export { labelsKind, nameKind } from './labels.ts'
 export { listKind, parseNameValueLines } from './list.ts'
 export { findMatchingName } from './name.ts'

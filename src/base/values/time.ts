@@ -1,12 +1,11 @@
 // biome-ignore-all lint/style/noRestrictedGlobals: days, months and the zone of this machine; the current time is handed in.
 /** Reads points in time. A time without a zone is in the time zone of this machine. */
+
 import { LIMITS } from '../limits.ts'
+import { DAY_MS, MINUTE_MS } from '../units.ts'
 import { formatDuration } from './duration.ts'
 import { integerKind } from './number.ts'
 import { eitherKind, Refused, type ValueKind, wordKind } from './value.ts'
-
-const MINUTE_MS = 60_000
-const DAY_MS = 24 * 60 * MINUTE_MS
 
 interface TimeBounds {
   /** The current time in milliseconds since 1970. Without it, a time must have a date, because a setting is read again at each start. */

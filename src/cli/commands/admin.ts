@@ -39,7 +39,7 @@ function addQuarantine(cli: Cli, admin: Command): void {
       'populi admin quarantine attic --reason "smells of smoke"',
       'populi admin quarantine attic --off',
     ],
-    run: async (options, [node = '']) => give(cli, { ...orderOf(node, options), field: 'quarantine' }),
+    run: async (options, [node = '']) => sendOrder(cli, { ...orderOf(node, options), field: 'quarantine' }),
   })
   orderOptions(command)
 }
@@ -61,7 +61,7 @@ function addMaintenance(cli: Cli, admin: Command): void {
           accepts: '--off alone, because it lifts the order at once',
         })
       const end = endOf(until, options.for)
-      await give(cli, { ...orderOf(node, options), field: 'maintenance', until: end, drainMs: deadline })
+      await sendOrder(cli, { ...orderOf(node, options), field: 'maintenance', until: end, drainMs: deadline })
     },
   })
   const span = LIMITS.orderSpanMsMax
@@ -114,7 +114,7 @@ function addRetire(cli: Cli, admin: Command): void {
           got: node,
           accepts: '--yes as well, because the node stops working and loses its vote',
         })
-      await give(cli, { ...orderOf(node, options), field: 'retire' })
+      await sendOrder(cli, { ...orderOf(node, options), field: 'retire' })
     },
   })
   orderOptions(command).option('--yes', 'confirm that the node is to be retired')
@@ -149,7 +149,7 @@ function endOf(until: number | undefined, inMs: number | undefined): OrderReques
   return inMs === undefined ? undefined : { inMs }
 }
 
-async function give(cli: Cli, request: OrderRequest): Promise<void> {
+async function sendOrder(cli: Cli, request: OrderRequest): Promise<void> {
   await cli.answer(await cli.client.order(request), (order) => `${orderText(order)}.\n`)
 }
 
@@ -158,8 +158,8 @@ const columns = (now: number): readonly Column<OrderView>[] => [
   { title: 'ORDER', cell: (order) => order.field },
   {
     title: 'STATE',
-    cell: stateOf(now),
-    colour: (order) => (stateOf(now)(order) === 'on' ? 'yellow' : 'dim'),
+    cell: (order) => stateOf(order, now),
+    colour: (order) => (stateOf(order, now) === 'on' ? 'yellow' : 'dim'),
   },
   {
     title: 'UNTIL',
@@ -175,9 +175,7 @@ const columns = (now: number): readonly Column<OrderView>[] => [
   { title: 'REASON', cell: (order) => (order.reason === undefined ? undefined : printable(order.reason)) },
 ]
 
-const stateOf =
-  (now: number) =>
-  ({ on, untilUnixMs }: OrderView): string => {
-    if (!on) return 'lifted'
-    return untilUnixMs !== undefined && now >= untilUnixMs ? 'over' : 'on'
-  }
+function stateOf({ on, untilUnixMs }: OrderView, now: number): string {
+  if (!on) return 'lifted'
+  return untilUnixMs !== undefined && now >= untilUnixMs ? 'over' : 'on'
+}

@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
-import type { CommandText } from '../help/command-text.ts'
 import { choiceOption } from '../options.ts'
 
 /** The scripts know no command, so they stay valid after an update. None of them evaluates what `__complete` prints. */
@@ -40,7 +39,7 @@ type Shell = keyof typeof COMPLETION_SCRIPTS
 
 export function addCompletion(cli: Cli, program: Command): void {
   const shellOf = choiceOption('shell', Object.keys(COMPLETION_SCRIPTS) as Shell[])
-  const text: CommandText = {
+  addCommand(cli, program, 'completion', {
     group: 'setup',
     summary: 'print the script with which your shell completes commands',
     description:
@@ -51,9 +50,6 @@ export function addCompletion(cli: Cli, program: Command): void {
       'populi completion fish | source',
     ],
     hasOwnMesh: true,
-  }
-  addCommand(cli, program, 'completion', {
-    ...text,
     run: (_, [shell = '']) =>
       cli.answer({ script: COMPLETION_SCRIPTS[shellOf(shell)] }, ({ script }) => script),
   }).argument('<shell>', 'bash, zsh or fish', shellOf)

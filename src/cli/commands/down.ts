@@ -1,7 +1,7 @@
 /** `populi down` stops the node of a data directory, whether a terminal, `up --detach` or the service runs it. */
 
 import type { Command } from 'commander'
-import { CodedError } from '../../base/index.ts'
+import { CodedError, isErrorWithCode } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { printable } from '../render/text.ts'
 
@@ -60,7 +60,7 @@ export async function stopNode(cli: Cli, isStopped: boolean): Promise<void> {
   try {
     await cli.client.stop()
   } catch (thrown) {
-    if (isStopped && thrown instanceof CodedError && thrown.code === 'node.not_running') return
+    if (isStopped && isErrorWithCode(thrown, 'node.not_running')) return
     throw thrown
   }
   while (await cli.deps.isInUse(cli.dataDir)) await cli.io.pause(POLL_MS)

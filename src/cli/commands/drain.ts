@@ -39,13 +39,10 @@ export function addDrain(cli: Cli, program: Command): void {
         drainMs: deadline,
       } as const
       const order = await cli.client.order(request)
-      if (wait === true) {
-        await cli.say(`${orderText(order)}.\n`)
-        await untilDrained(cli, order)
-      }
-      await cli.answer(order, () =>
-        wait === true ? `${order.node} is drained.\n` : `${orderText(order)}.\n`,
-      )
+      if (wait !== true) return cli.answer(order, () => `${orderText(order)}.\n`)
+      await cli.say(`${orderText(order)}.\n`)
+      await untilDrained(cli, order)
+      await cli.answer(order, () => `${order.node} is drained.\n`)
     },
   })
     .argument('<node>', 'name of the node, from `populi nodes`')

@@ -1,8 +1,10 @@
 /** `populi expel`: a lost or stolen machine does not belong to the mesh any more. */
+
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
 import type { ExpulsionPlanView, ExpulsionView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { confirmWithUser } from '../confirm.ts'
 import { describeTakeoverOutcome, describeTakeoverPlan } from '../render/takeover.ts'
 import { joinWithAnd, printable } from '../render/text.ts'
 import { ago, duration } from '../render/time.ts'
@@ -40,62 +42,18 @@ export function addExpel(cli: Cli, program: Command): void {
     .option('--yes', 'do not ask')
 }
 
-export const canPromptUser = ({ json, io }: Cli): boolean =>
-  !json && io.isStdinTerminal && io.stderr.isTerminal
-
-/**
- * Asks the person at the terminal. @returns whether the command may go on.
- * @throws CodedError `input.invalid` without a terminal
- */
-export async function confirmWithUser(
-  cli: Cli,
-  text: string,
-  question: string,
-  about: string,
-): Promise<boolean> {
-  if (!canPromptUser(cli))
-    throw new CodedError('input.invalid', {
-      field: 'call without a terminal for',
-      got: about,
-      accepts: '--yes as well, because this cannot be taken back',
-    })
-  // Imported lazily, because these modules would slow down the start of every command.
-  const [{ askYesOrNo }, { Terminal }] = await Promise.all([
-    import('../setup/questions.ts'),
-    import('../setup/terminal.ts'),
-  ])
-  const person = new Terminal(cli, 'the command')
-  try {
-    await person.tell(text)
-    if (await askYesOrNo(person, question, false)) return true
-    await person.tell('Nothing was changed.\n')
-    cli.exitCode = 1
-    return false
-  } finally {
-    await person.close()
-  }
-}
-
 const lines = (parts: readonly (string | false)[]): string =>
   parts.flatMap((part) => (part === false ? [] : [`${part}\n`])).join('')
 
 function planText({ machines, newcomers, returning, ...votes }: ExpulsionPlanView, now: number): string {
+  const names = machines.map(({ node }) => node)
   const recent = newcomers.map(({ node, atUnixMs }) => `${node} (${ago(now - atUnixMs)})`)
   return lines([
     ...machines.map(machineText),
     recent.length > 0 &&
       `These machines joined in the last days: ${joinWithAnd(recent)}. If one of them is not yours, expel it as well.`,
-    returning.length > 0 &&
-      returningText(
-        returning,
-        'will belong',
-        machines.map(({ node }) => node),
-      ),
-    describeTakeoverPlan(
-      votes,
-      machines.map(({ node }) => node),
-      now,
-    ),
+    returning.length > 0 && returningText(returning, 'will belong', names),
+    describeTakeoverPlan(votes, names, now),
   ])
 }
 

@@ -5,6 +5,7 @@ import { captureLocalGpus, writeNewJson } from '../bug-report.ts'
 import { addCommand, type Cli } from '../command.ts'
 import type { Colour } from '../render/paint.ts'
 import { type Column, renderTable } from '../render/table.ts'
+import { formatReasonSentence } from '../render/task.ts'
 import { printable } from '../render/text.ts'
 import { ago } from '../render/time.ts'
 
@@ -23,7 +24,7 @@ export function addGpus(cli: Cli, program: Command): void {
     run: async ({ watch, capture }) => {
       if (capture !== undefined) await writeCapture(cli, capture)
       else if (watch === true) await watchOwn(cli)
-      else await cli.answer(await cli.client.gpus(), (nodes) => renderMesh(cli, nodes))
+      else await cli.answer(await cli.client.gpus(), (nodes) => renderGpus(cli, MESH_COLUMNS, nodes))
     },
   })
     .option('-w, --watch', 'show the GPUs of this node and update the list every second')
@@ -64,7 +65,9 @@ async function watchOwn(cli: Cli): Promise<never> {
   for (;;) {
     const own = (await cli.client.gpus()).filter(({ self }) => self)
     const clear = cli.io.stdout.isTerminal ? CLEAR : ''
-    await cli.io.stdout.write(cli.json ? `${toJson(own[0])}\n` : `${clear}${renderOwn(cli, own)}`)
+    await cli.io.stdout.write(
+      cli.json ? `${toJson(own[0])}\n` : `${clear}${renderGpus(cli, OWN_COLUMNS, own)}`,
+    )
     await cli.io.pause(WATCH_EVERY_MS)
   }
 }
@@ -95,7 +98,7 @@ const STATE: Column<Row> = {
   colour: ({ node, gpu }) => (node.isThere ? STATE_COLOURS[gpu.state] : 'dim'),
 }
 
-const MESH: readonly Column<Row>[] = [
+const MESH_COLUMNS: readonly Column<Row>[] = [
   { title: 'NODE', cell: ({ node }) => (node.self ? `${node.nodeId} (here)` : node.nodeId) },
   GPU,
   { title: 'KIND', cell: ({ gpu }) => gpu.kind ?? 'nvidia' },
@@ -105,7 +108,7 @@ const MESH: readonly Column<Row>[] = [
   { title: 'HELD BY', cell: ({ gpu }) => holderOf(gpu) },
 ]
 
-const OWN: readonly Column<Row>[] = [
+const OWN_COLUMNS: readonly Column<Row>[] = [
   GPU,
   NAME,
   STATE,
@@ -135,15 +138,9 @@ function programsOf({ gpu }: Row): string | undefined {
   return programs.length === 0 ? undefined : programs.join(', ')
 }
 
-function renderMesh(cli: Cli, nodes: readonly NodeGpusView[]): string {
+function renderGpus(cli: Cli, columns: readonly Column<Row>[], nodes: readonly NodeGpusView[]): string {
   const rows = rowsOf(nodes)
-  const table = rows.length === 0 ? 'No GPUs that tasks can use.\n' : renderTable(MESH, rows, cli.display)
-  return [table, ...nodes.flatMap((node) => noticesOn(cli, node))].join('')
-}
-
-function renderOwn(cli: Cli, nodes: readonly NodeGpusView[]): string {
-  const rows = rowsOf(nodes)
-  const table = rows.length === 0 ? 'No GPUs that tasks can use.\n' : renderTable(OWN, rows, cli.display)
+  const table = rows.length === 0 ? 'No GPUs that tasks can use.\n' : renderTable(columns, rows, cli.display)
   return [table, ...nodes.flatMap((node) => noticesOn(cli, node))].join('')
 }
 
@@ -155,10 +152,10 @@ function noticesOn(cli: Cli, { nodeId, self, trouble, others, gpus }: NodeGpusVi
       .join(' '),
   )
   const evidence = gpus.flatMap(({ uuid, now }) =>
-    (now?.evidence ?? []).map(({ reason, detail, atUnixMs }) => {
-      const known = Object.hasOwn(REASONS, reason) ? REASONS[reason as keyof typeof REASONS].sentence : reason
-      return `${uuid.slice(0, 12)} ${ago(cli.io.now() - atUnixMs)}: ${known} (${detail})`
-    }),
+    (now?.evidence ?? []).map(
+      ({ reason, detail, atUnixMs }) =>
+        `${uuid.slice(0, 12)} ${ago(cli.io.now() - atUnixMs)}: ${formatReasonSentence(reason)} (${detail})`,
+    ),
   )
   return [
     ...(trouble === undefined ? [] : [`${nodeId}: ${trouble}`]),

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, commandLine, LIMITS, ROLES, type Role } from '../../base/index.ts'
+import { commandLine, isErrorWithCode, LIMITS, ROLES, type Role } from '../../base/index.ts'
 import type { InviteRequest, InviteView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
@@ -7,6 +7,7 @@ import { choiceOption, durationOption } from '../options.ts'
 import { formatRole } from '../render/role.ts'
 import { printable } from '../render/text.ts'
 import { duration } from '../render/time.ts'
+import { isLoopbackUrl } from '../setup/introduction.ts'
 import { showWords } from '../setup/shown-words.ts'
 
 export function addInvite(cli: Cli, program: Command): void {
@@ -63,7 +64,7 @@ async function inviteWithRetries(cli: Cli, request: InviteRequest): Promise<Invi
     try {
       return await cli.client.invite(request)
     } catch (thrown) {
-      const hasNoLeader = thrown instanceof CodedError && thrown.code === 'authority.no_leader'
+      const hasNoLeader = isErrorWithCode(thrown, 'authority.no_leader')
       if (!hasNoLeader || tries === LIMITS.inviteTriesMax) throw thrown
       if (tries === 1)
         await cli.say(`The mesh cannot answer yet: ${thrown.message}. Trying again for up to a minute.\n`)
@@ -87,12 +88,10 @@ function handedOn({ like }: InviteView): string {
   return `The machine gets ${role} and ${printable(labels)}.\n`
 }
 
-const LOOPBACK = /^https?:\/\/(127\.|\[::1\])/
-
 /** Warns if the node listens only on loopback, because this mistake would otherwise show only on the other machine. */
 function reach(urls: readonly string[]): string {
   const shown = printable(urls.join(' or '))
-  if (urls.some((url) => !LOOPBACK.test(url))) return `That machine must be able to reach ${shown}.`
+  if (!urls.every(isLoopbackUrl)) return `That machine must be able to reach ${shown}.`
   return `Other machines cannot reach ${shown}: run \`populi up --on INTERFACE\` first, then make a new invite.`
 }
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError } from '../../base/index.ts'
+import { isErrorWithCode } from '../../base/index.ts'
 import { parseValueOrThrow, switchKind } from '../../base/values/index.ts'
 import type { LendView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
@@ -22,7 +22,7 @@ export function addLend(cli: Cli, program: Command): void {
     examples: ['populi lend on', 'populi lend'],
     run: async (_, [word]) => {
       const on = word === undefined ? undefined : parseValueOrThrow(switchKind, 'argument', word)
-      const answer = await changed(cli, on)
+      const answer = await requestLend(cli, on)
       if (on !== undefined && answer.lends !== on) cli.exitCode = EXIT_WITHOUT_EFFECT
       await cli.answer(answer, textOf)
       if (on === true && answer.lends) await sayOwnerAdvice(cli, true)
@@ -30,11 +30,11 @@ export function addLend(cli: Cli, program: Command): void {
   }).argument('[on|off]', 'whether this machine runs tasks of the others')
 }
 
-async function changed(cli: Cli, on: boolean | undefined): Promise<Answer> {
+async function requestLend(cli: Cli, on: boolean | undefined): Promise<Answer> {
   try {
     return { ...(await cli.client.lend({ on })), nodeRuns: true }
   } catch (thrown) {
-    if (!(thrown instanceof CodedError) || thrown.code !== 'node.not_running') throw thrown
+    if (!isErrorWithCode(thrown, 'node.not_running')) throw thrown
     const { lends, because } = await cli.deps.lendAtRest({ dataDir: cli.dataDir, on })
     return { lends, because, nodeRuns: false }
   }

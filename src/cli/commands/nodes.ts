@@ -70,7 +70,7 @@ interface NodeColumn extends Column<Row> {
 }
 
 /** Columns that are shown only when one of the nodes has a value for them. */
-const SELDOM: readonly Column<Row>[] = [
+const OPTIONAL_COLUMNS: readonly Column<Row>[] = [
   { title: 'ROLE', cell: roleOf },
   { title: 'FLEET', cell: ({ fleetRole }) => fleetRole },
   { title: 'DISK', cell: ({ disk }) => disk && DISKS[disk], colour: () => 'red' },
@@ -83,7 +83,7 @@ const SELDOM: readonly Column<Row>[] = [
 ]
 
 function columns(nodes: readonly Row[], isWide: boolean): readonly Column<Row>[] {
-  const needed = SELDOM.filter(({ cell }) => nodes.some((node) => cell(node) !== undefined))
+  const needed = OPTIONAL_COLUMNS.filter(({ cell }) => nodes.some((node) => cell(node) !== undefined))
   return COLUMNS.filter(({ isNeeded }) => isWide || isNeeded === undefined || nodes.some(isNeeded)).flatMap(
     (column) => (column.title === 'REMOTE' ? [column, ...needed] : [column]),
   )

@@ -1,7 +1,6 @@
 import type { Command } from 'commander'
 import { CORE_CALLS } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import type { CommandText } from '../help/command-text.ts'
 import { profilesOf } from '../profiles.ts'
 import { type Column, renderTable } from '../render/table.ts'
 
@@ -19,13 +18,10 @@ const COLUMNS: readonly Column<Row>[] = [
 ]
 
 export function addProfiles(cli: Cli, program: Command): void {
-  const text: CommandText = {
+  addCommand(cli, program, 'profiles', {
     group: 'setup',
     summary: 'list the meshes of this account that --profile can choose',
     examples: ['populi profiles'],
-  }
-  addCommand(cli, program, 'profiles', {
-    ...text,
     run: async () => {
       const asked = profilesOf(cli.io).map(async ({ profile, dataDir }): Promise<Row> => {
         const status = await cli.deps

@@ -52,10 +52,7 @@ interface SessionOptions {
 
 export class RunSession {
   private readonly cli: Cli
-  private readonly quiet: boolean
-  private readonly input: PassedInput | undefined
-  private readonly keys: AsyncIterable<Uint8Array> | undefined
-  private readonly terminal: LocalTerminal | undefined
+  private readonly options: SessionOptions
   /** Aborting it closes the connection, and the node then cancels the task. */
   private readonly leave = new AbortController()
   task: TaskId | undefined
@@ -73,12 +70,9 @@ export class RunSession {
   private givenUp: Pick<StateEvent, 'node' | 'detail'> | undefined
   private result: TaskView | undefined
 
-  constructor(cli: Cli, { quiet, input, keys, terminal }: SessionOptions) {
+  constructor(cli: Cli, options: SessionOptions) {
     this.cli = cli
-    this.keys = keys
-    this.terminal = terminal
-    this.quiet = quiet
-    this.input = input
+    this.options = options
     this.filesLine = new TransferProgressLine(cli.io)
     this.progress = new ArrayProgress(cli)
   }
@@ -86,7 +80,7 @@ export class RunSession {
   /** @returns the exit code. @throws CodedError when the task has no result. */
   async run(asked: RunRequest): Promise<number> {
     this.request = asked
-    const request = this.input === undefined ? asked : { ...asked, input: true }
+    const request = this.options.input === undefined ? asked : { ...asked, input: true }
     const release = this.cli.io.onInterrupt((signal) => this.interrupt(signal))
     const left = new Promise<'left'>((settle) => {
       this.leave.signal.addEventListener('abort', () => settle('left'), { once: true })
@@ -137,7 +131,7 @@ export class RunSession {
       return
     }
     // A command with a terminal gets Ctrl-C as a key, and a shell in it would ignore the signal.
-    const interrupt = signal === 'SIGINT' && this.terminal === undefined
+    const interrupt = signal === 'SIGINT' && this.options.terminal === undefined
     const how =
       interrupt && this.isRunning
         ? `: its command gets SIGINT and ${LIMITS.execInterruptMsMax / 1000} s to end`
@@ -164,7 +158,7 @@ export class RunSession {
 
   private async report(event: RunEvent): Promise<void> {
     if (event.type === 'state') this.begin(event.taskId)
-    if (event.type === 'input') return this.input?.read(event.readBytes)
+    if (event.type === 'input') return this.options.input?.read(event.readBytes)
     if (event.type === 'result') this.result = event.task
     if (this.cli.json) {
       const shown = event.type === 'output' ? jsonOutput(event) : event
@@ -186,7 +180,7 @@ export class RunSession {
         return this.tellState(event)
       case 'result':
         // With a terminal, the result is printed later, after the local terminal has been restored.
-        return this.terminal === undefined ? this.tellResult() : undefined
+        return this.options.terminal === undefined ? this.tellResult() : undefined
       case 'input-unused':
         return this.tell(
           `${event.node} has an older version of populi, which passes no standard input to commands`,
@@ -202,10 +196,11 @@ export class RunSession {
     if (this.task !== undefined) return
     this.task = task
     const { client } = this.cli
-    if (this.request?.array !== undefined && !this.quiet) void this.progress.follow([task])
-    if (this.input !== undefined) void this.passOn(client.input(task, this.input.pieces))
-    if (this.keys !== undefined) void this.passOn(client.keys(task, this.keys))
-    this.terminal?.onResized((size) => void client.window(task, size).catch(() => undefined))
+    const { quiet, input, keys, terminal } = this.options
+    if (this.request?.array !== undefined && !quiet) void this.progress.follow([task])
+    if (input !== undefined) void this.reportInputFailure(client.input(task, input.pieces))
+    if (keys !== undefined) void this.reportInputFailure(client.keys(task, keys))
+    terminal?.onResized((size) => void client.window(task, size).catch(() => undefined))
   }
 
   /** Disconnects from an unresponsive command. The node then cancels it. */
@@ -219,7 +214,7 @@ export class RunSession {
     return this.interruptedBy !== undefined || this.result?.exitCode === undefined
   }
 
-  private async passOn(sent: Promise<void>): Promise<void> {
+  private async reportInputFailure(sent: Promise<void>): Promise<void> {
     try {
       await sent
     } catch (thrown) {
@@ -227,7 +222,7 @@ export class RunSession {
       // After an update, the old node still runs until it is started again.
       const isOldNode = error.code === 'wire.unknown_type'
       // No error is shown for a terminal, because forwarding of keys resumes when the node is back.
-      if (this.terminal !== undefined && !isOldNode) return
+      if (this.options.terminal !== undefined && !isOldNode) return
       const why = isOldNode ? 'the running node has an older version: start it again' : error.message
       this.remark(`standard input was not passed on: ${printable(why)}`, 'red', true)
     }
@@ -291,12 +286,12 @@ export class RunSession {
     const came = home === undefined ? '' : `; ${home}`
     const isImportant =
       (!ran && task.state !== 'completed') || task.mayBeRunning === true || task.reason === 'out_of_memory'
-    const isShown = isImportant || (this.terminal !== undefined && home !== undefined)
+    const isShown = isImportant || (this.options.terminal !== undefined && home !== undefined)
     await this.tell(`task ${formatTaskEndClause(task)}${came}${more}`, stateColour(task.state), isShown)
     const stays = formatPathsKeptOnWorker(task)
     if (stays !== undefined) await this.tell(stays, 'cyan')
     for (const remark of formatDownloadRemarks(task)) await this.tell(remark, 'yellow', true)
-    if (!this.quiet) await this.tellLeft()
+    if (!this.options.quiet) await this.tellLeft()
   }
 
   /** Lists the leftover processes that were ended when the command exited. */
@@ -316,7 +311,7 @@ export class RunSession {
 
   /** Prints a message on standard error, apart from the output of the command. */
   private async tell(text: string, colour: Colour, evenQuiet = false): Promise<void> {
-    if (this.cli.json || (this.quiet && !evenQuiet)) return
+    if (this.cli.json || (this.options.quiet && !evenQuiet)) return
     const { io } = this.cli
     await this.cli.say(`${paintFor(io, io.stderr)(colour, 'populi:')} ${text}\n`)
   }

@@ -1,7 +1,7 @@
 /** `populi service` runs the node in the background and starts it at boot. */
 
 import type { Command } from 'commander'
-import { CodedError } from '../../base/index.ts'
+import { CodedError, isErrorWithCode } from '../../base/index.ts'
 import { CORE_CALLS, type NodeEvent, type OrderRequest } from '../../node/control/index.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { exitCodeOfSignal } from '../exit-code.ts'
@@ -33,7 +33,7 @@ function addInstall(cli: Cli, service: Command): void {
     run: async () => {
       // The service of a node that has left its mesh could never start. `install` reports all other problems of the folder.
       await cli.deps.readMembership(cli.dataDir).catch((thrown: unknown) => {
-        if (thrown instanceof CodedError && thrown.code === 'node.left') throw thrown
+        if (isErrorWithCode(thrown, 'node.left')) throw thrown
       })
       const installed = await cli.deps.service.install(cli.dataDir)
       await cli.answer(installed, () => renderService(cli, installed, undefined))
@@ -72,7 +72,7 @@ function addRestart(cli: Cli, service: Command): void {
       // A mistake in populi.toml must not end a running node.
       await cli.deps.service.check(dataDir)
       const restart = () => cli.deps.service.restart()
-      const view = now || state !== 'running' ? await restart() : await finishWork(cli, dataDir, restart)
+      const view = now || state !== 'running' ? await restart() : await afterDrain(cli, dataDir, restart)
       if (view !== undefined) await cli.answer(view, () => renderService(cli, view, undefined))
     },
   }).option('--now', 'do not wait for tasks: the node ends those that run on this machine')
@@ -165,7 +165,7 @@ const POLL_EVERY_MS = 1000
  * the node gets tasks again, unless it was in maintenance before.
  * @returns `undefined` after Ctrl-C: `work` was not called.
  */
-async function finishWork<Result>(
+async function afterDrain<Result>(
   cli: Cli,
   dataDir: string,
   work: () => Promise<Result>,
@@ -188,7 +188,7 @@ async function finishWork<Result>(
   const interrupted = Promise.withResolvers<number>()
   const release = cli.io.onInterrupt((signal) => interrupted.resolve(exitCodeOfSignal(signal)))
   try {
-    const finished = untilDrained(cli, given).then(() => untilDetached(cli, dataDir))
+    const finished = untilDrained(cli, given).then(() => untilAttachedTasksEnd(cli, dataDir))
     const exitCode = await Promise.race([finished, interrupted.promise])
     if (exitCode === undefined) return await work()
     cli.exitCode = exitCode
@@ -206,7 +206,7 @@ const sayHeld = (cli: Cli, node: string): Promise<void> =>
   )
 
 /** Waits for the `populi run` tasks submitted on this node, because they end with it wherever they run. */
-async function untilDetached(cli: Cli, dataDir: string): Promise<undefined> {
+async function untilAttachedTasksEnd(cli: Cli, dataDir: string): Promise<undefined> {
   for (let said = 0; ; ) {
     const tasks = await cli.deps.connect(dataDir, CORE_CALLS).tasks()
     const count = tasks.filter(({ attached, endedUnixMs }) => attached && endedUnixMs === undefined).length

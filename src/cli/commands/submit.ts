@@ -6,7 +6,6 @@ import { applyArrayOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOf } from '../exit-code.ts'
 import { TransferProgressLine } from '../files-line.ts'
-import type { CommandText } from '../help/command-text.ts'
 import { checkNodeSupportsOptions, checkNodeSupportsRequest, isOlderNode } from '../older-node.ts'
 import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
@@ -64,7 +63,7 @@ const NO_INPUT =
   'warning: the command does not get the standard input of `populi submit`; put it into a file, or use `populi run`'
 
 /** Says that the task will never start, because an `--after` dependency has failed or was cancelled. */
-async function doomText(cli: Cli, { after = [] }: RunRequest): Promise<string | undefined> {
+async function failedDependencyText(cli: Cli, { after = [] }: RunRequest): Promise<string | undefined> {
   for (const { taskId: id } of after.filter(({ anyEnd }) => !anyEnd)) {
     const { state } = await cli.client.task(id)
     if (state === 'failed' || state === 'cancelled')
@@ -82,7 +81,7 @@ const idLine = (task: TaskView): string => `${task.taskId}\n`
 
 type SubmitOptions = TaskFlags & { readonly after?: Dependencies }
 
-async function submission(
+async function buildSubmission(
   cli: Cli,
   command: Command,
   options: SubmitOptions,
@@ -117,7 +116,7 @@ export function addRequest(cli: Cli, program: Command): void {
         const { version } = await cli.client.status()
         throw new CodedError('control.older_node', { version, options: 'parts of this request' })
       }
-      const request = await submission(cli, command, options, argv)
+      const request = await buildSubmission(cli, command, options, argv)
       await cli.answer({ socket: await findControlSocket(cli.dataDir), request }, (all) => `${toJson(all)}\n`)
     },
   })
@@ -145,7 +144,7 @@ export function addSubmit(cli: Cli, program: Command): void {
     ],
     run: async (options, argv) => {
       const request = {
-        ...(await submission(cli, command, options, argv)),
+        ...(await buildSubmission(cli, command, options, argv)),
         ...(!cli.json && { awaitsStart: true }),
       }
       await checkNodeSupportsRequest(cli, request)
@@ -164,7 +163,7 @@ export function addSubmit(cli: Cli, program: Command): void {
         sent && formatSnapshotSpaceWarning(sent),
         ...(sent ? formatUploadWarnings(sent, request) : []),
         options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
-        (await doomText(cli, request)) ?? keeperText(task, request),
+        (await failedDependencyText(cli, request)) ?? keeperText(task, request),
         await describeTrainingRisk(cli, request, task.taskId),
         // A script needs only the id.
         cli.io.stdout.isTerminal ? watchText(task.taskId, request) : undefined,
@@ -179,15 +178,12 @@ export function addSubmit(cli: Cli, program: Command): void {
 }
 
 export function addRetry(cli: Cli, program: Command): void {
-  const text: CommandText = {
+  const command = addCommand<VariableOptions & { failed?: boolean; force?: boolean }>(cli, program, 'retry', {
     group: 'tasks',
     summary: 'submit a task again, or the failed members of an array',
     description:
       'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. Secrets are read again from this shell, their env file or the store.',
     examples: ['populi retry 4711', 'populi retry --failed 4711'],
-  }
-  const command = addCommand<VariableOptions & { failed?: boolean; force?: boolean }>(cli, program, 'retry', {
-    ...text,
     run: async (options, [id = '']) => {
       const { failed: onlyFailed = false, force } = options
       await checkNodeSupportsOptions(

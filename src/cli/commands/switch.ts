@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError } from '../../base/index.ts'
+import { CodedError, isErrorWithCode } from '../../base/index.ts'
 import { choiceKind, parseValueOrThrow, switchKind } from '../../base/values/index.ts'
 import { SWITCH_NAMES, type SwitchChange, type SwitchesView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
@@ -27,7 +27,7 @@ export function addSwitch(cli: Cli, program: Command): void {
         throw misplaced('--everywhere', '`remote off` or `remote on`')
       if (now && (name !== 'remote' || on !== false)) throw misplaced('--now', '`remote off`')
       if (name !== undefined && on !== undefined) return setKillSwitch(cli, { name, on, everywhere, now })
-      const view = await asked(cli, undefined)
+      const view = await requestSwitches(cli, undefined)
       const switches = view.switches.filter((one) => one.name === (name ?? one.name))
       await cli.answer({ ...view, switches }, () => switchesTable(switches, cli.display.paint))
     },
@@ -46,7 +46,7 @@ const misplaced = (got: string, words: string): CodedError =>
   new CodedError('input.invalid', { field: 'option', got, accepts: `it only with ${words}` })
 
 export async function setKillSwitch(cli: Cli, change: SwitchChange): Promise<void> {
-  const view = await asked(cli, change)
+  const view = await requestSwitches(cli, change)
   const isFollowed = (view.told?.machines ?? []).every(
     ({ outcome }) => outcome === 'obeyed' || outcome === 'away',
   )
@@ -55,14 +55,14 @@ export async function setKillSwitch(cli: Cli, change: SwitchChange): Promise<voi
   await cli.answer(view, () => describeSwitchChange(change, view))
 }
 
-async function asked(
+async function requestSwitches(
   cli: Cli,
   change: SwitchChange | undefined,
 ): Promise<SwitchesView & { nodeRuns: boolean }> {
   try {
     return { ...(await cli.client.switches({ change })), nodeRuns: true }
   } catch (thrown) {
-    const isStopped = thrown instanceof CodedError && thrown.code === 'node.not_running'
+    const isStopped = isErrorWithCode(thrown, 'node.not_running')
     if (!isStopped || change?.everywhere === true) throw thrown
     return { ...(await cli.deps.switchAtRest(cli.dataDir, { change })), nodeRuns: false }
   }

@@ -1,8 +1,9 @@
 /** Finds the `populi.project.toml` that belongs to the current folder. */
+
 import { lstatSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, parse } from 'node:path'
-import { toCodedError } from '../../base/index.ts'
+import { toCodedError, tryOrUndefined } from '../../base/index.ts'
 import type { CliIo } from '../io.ts'
 
 const PROJECT_FILE = 'populi.project.toml'
@@ -49,18 +50,8 @@ function currentFolder(io: Place): string | undefined {
 /** The home folder with symbolic links resolved, so that it can be compared with the current folder. */
 export function homeOf({ env }: Pick<Place, 'env'>): string {
   const home = env['HOME'] || homedir()
-  try {
-    return realpathSync(home)
-  } catch {
-    return home
-  }
+  return tryOrUndefined(() => realpathSync(home)) ?? home
 }
 
 /** `undefined` when there is no such file, or when this account may not read its folder. */
-function ownerOf(path: string): number | undefined {
-  try {
-    return lstatSync(path).uid
-  } catch {
-    return undefined
-  }
-}
+const ownerOf = (path: string): number | undefined => tryOrUndefined(() => lstatSync(path).uid)

@@ -19,9 +19,7 @@ export function renderExplanation(cli: Cli, view: ExplanationView): string {
 function decisionText({ surface, node, machines, reason, mayWait }: ExplanationView): string {
   if (surface !== 'none')
     return `If it were placed now, it would run on ${machines?.join(', ') ?? node} (${surface}): ${reasonText(reason)}.`
-  return mayWait
-    ? `If it were placed now, it would wait: ${reasonText(reason)}.`
-    : `If it were placed now, it would fail: ${reasonText(reason)}.`
+  return `If it were placed now, it would ${mayWait ? 'wait' : 'fail'}: ${reasonText(reason)}.`
 }
 
 const COLUMNS: readonly Column<NodeVerdictView>[] = [

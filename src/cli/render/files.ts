@@ -1,7 +1,7 @@
 /** Describes the uploads and downloads of commands. */
 
 import { relative } from 'node:path'
-import { commandLine, formatSize, LIMITS, SIZE_UNITS } from '../../base/index.ts'
+import { commandLine, formatSize, LIMITS, MINUTE_MS, SIZE_UNITS } from '../../base/index.ts'
 import type {
   DownloadStateView,
   ExcludedPathView,
@@ -19,7 +19,6 @@ interface Size {
 
 const LEFT_OUT_NAMED_MAX = 5
 const NAMED_MAX = 3
-const MINUTE_MS = 60_000
 
 /** Such as `2026-12-27`. */
 const day = (unixMs: number): string => moment(unixMs).slice(0, 10)
@@ -41,8 +40,8 @@ export const formatFileCountAndSize = ({ files, bytes }: Size): string =>
  * @param start the user's current subfolder, to which `--with` is relative.
  */
 export function formatUpload(folder: Size & { leftOut: readonly ExcludedPathView[] }, start = ''): string {
-  const { files, bytes, leftOut } = folder
-  const uploaded = `${count(files)} (${formatSize(bytes)}) ${files === 1 ? 'goes' : 'go'} along`
+  const { files, leftOut } = folder
+  const uploaded = `${formatFileCountAndSize(folder)} ${files === 1 ? 'goes' : 'go'} along`
   if (leftOut.length === 0) return uploaded
   const named = mostMissed(leftOut).map((one) => leftOutText(one, start))
   const more = leftOut.length - named.length
@@ -127,7 +126,7 @@ export function formatCopySummary(
     return `${count(unchanged)} on ${to} ${unchanged === 1 ? 'is' : 'are'} up to date`
   const ways = { receives: `came from ${from}`, sends: `went to ${to}` }
   const way = here === undefined ? `went from ${from} to ${to}` : ways[here]
-  return `${count(files)} (${formatSize(bytes)}) ${way} in ${ms < 1000 ? formatMilliseconds(ms) : duration(Math.round(ms / 1000) * 1000)}${unchanged === 0 ? '' : `; ${unchanged} unchanged`}`
+  return `${formatFileCountAndSize({ files, bytes })} ${way} in ${ms < 1000 ? formatMilliseconds(ms) : duration(Math.round(ms / 1000) * 1000)}${unchanged === 0 ? '' : `; ${unchanged} unchanged`}`
 }
 
 /** Such as `5.7 of 9.4 GB`: both sizes use the unit of `total`. */
@@ -146,7 +145,7 @@ export function formatDownloadSummary({ folder, typedOn }: TaskView, now?: numbe
   const came = folder.isCopy ? `reached the keeper for ${typedOn}` : 'came home'
   const passedMs = now === undefined || atUnixMs === undefined ? 0 : now - atUnixMs
   const when = passedMs < MINUTE_MS ? '' : ` ${ago(passedMs)}`
-  return `${count(files)} (${formatSize(bytes)}) ${came}${when}: ${formatTruncatedList(names, files)}`
+  return `${formatFileCountAndSize({ files, bytes })} ${came}${when}: ${formatTruncatedList(names, files)}`
 }
 
 const BESIDE: Readonly<Record<string, string>> = {

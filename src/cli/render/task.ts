@@ -113,10 +113,8 @@ export function describeEarlierAttempt(
 }
 
 /** The sentence of a reason with its code, or only the code if a newer version of populi added it. */
-export function reasonText(reason: string): string {
-  const known = Object.hasOwn(REASONS, reason) ? REASONS[reason as keyof typeof REASONS] : undefined
-  return known === undefined ? reason : `${known.sentence} (${reason})`
-}
+export const reasonText = (reason: string): string =>
+  Object.hasOwn(REASONS, reason) ? `${formatReasonSentence(reason)} (${reason})` : reason
 
 /** The sentence of a reason without its code, or the code itself if the reason is unknown. */
 export const formatReasonSentence = (code: string): string =>

@@ -1,24 +1,14 @@
-import { formatDuration } from '../../base/values/index.ts'
+import { DAY_MS, SECOND_MS } from '../../base/index.ts'
+import { DURATION_UNITS, formatDuration } from '../../base/values/index.ts'
 
 export { formatDuration as duration, formatLocalTime as moment } from '../../base/values/index.ts'
-
-const SECOND_MS = 1000
-const MINUTE_MS = 60 * SECOND_MS
-const HOUR_MS = 60 * MINUTE_MS
-const DAY_MS = 24 * HOUR_MS
-
-const UNITS = [
-  ['d', DAY_MS],
-  ['h', HOUR_MS],
-  ['min', MINUTE_MS],
-  ['s', SECOND_MS],
-] as const
 
 /** Such as `now`, `3 s ago`, `5 min ago`, `30 h ago` or `2 d ago`. A time in the future is also `now`, because the clocks of two machines can differ. */
 export function ago(ms: number): string {
   if (ms < SECOND_MS) return 'now'
   // Up to two days are shown in hours, because "1 d ago" would be too imprecise.
-  const [unit, unitMs] = (ms < 2 * DAY_MS ? UNITS.slice(1) : UNITS).find(([, size]) => ms >= size) ?? UNITS[3]
+  const units = ms < 2 * DAY_MS ? DURATION_UNITS.slice(1) : DURATION_UNITS
+  const [unit, unitMs] = units.find(([, size]) => ms >= size) ?? DURATION_UNITS[3]
   return `${Math.floor(ms / unitMs)} ${unit} ago`
 }
 

@@ -9,7 +9,14 @@ import { CodedError, commandLine } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
 import { nodeLogPath } from '../detached-node.ts'
 import { dataDirOfPlist, type LaunchdJob, parseJob, plistText, STOP_TIMEOUT_S } from './launch-daemon.ts'
-import { readNodePid, runServiceCommand, type ServiceHost, sudoBlocker } from './service-host.ts'
+import {
+  readNodePid,
+  readServiceFile,
+  runServiceCommand,
+  type ServiceFile,
+  type ServiceHost,
+  sudoBlocker,
+} from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 
 const POLL_MS = 200
@@ -23,11 +30,6 @@ export interface LaunchdHost extends ServiceHost {
   readonly user: string
   readonly home: string
   connect(dataDir: string): Pick<CoreClient, 'status' | 'stop'>
-}
-
-interface Daemon {
-  readonly text: string
-  readonly dataDir: string
 }
 
 export class LaunchdService implements ServiceManager {
@@ -75,13 +77,13 @@ export class LaunchdService implements ServiceManager {
   }
 
   async restart(): Promise<ServiceView> {
-    const { dataDir } = await this.present()
+    const { dataDir } = await this.requireInstalled()
     await this.isServed(dataDir)
     return this.start(dataDir)
   }
 
   async stop(): Promise<void> {
-    const { dataDir } = await this.present()
+    const { dataDir } = await this.requireInstalled()
     const pid = await readNodePid(this.host, dataDir)
     // If the node does not answer, unload the job. Otherwise launchd would restart it.
     if (pid === undefined || pid !== (await this.job())?.pid) return this.unload()
@@ -90,7 +92,7 @@ export class LaunchdService implements ServiceManager {
   }
 
   async remove(): Promise<void> {
-    await this.present()
+    await this.requireInstalled()
     await this.unload()
     await this.sudo('rm', '-f', this.unitPath)
   }
@@ -104,7 +106,7 @@ export class LaunchdService implements ServiceManager {
   }
 
   /** launchd refuses a file that does not belong to root, or that others may write. */
-  private async write({ text, dataDir }: Daemon): Promise<void> {
+  private async write({ text, dataDir }: ServiceFile): Promise<void> {
     const draft = join(dataDir, `${this.label}.plist`)
     await writeFile(draft, text)
     try {
@@ -175,13 +177,11 @@ export class LaunchdService implements ServiceManager {
     return code === 0 ? parseJob(stdout) : undefined
   }
 
-  private async installed(): Promise<Daemon | undefined> {
-    const text = await readFile(this.unitPath, 'utf8').catch(() => '')
-    const dataDir = dataDirOfPlist(text)
-    return dataDir === undefined ? undefined : { text, dataDir }
+  private installed(): Promise<ServiceFile | undefined> {
+    return readServiceFile(this.unitPath, dataDirOfPlist)
   }
 
-  private async present(): Promise<Daemon> {
+  private async requireInstalled(): Promise<ServiceFile> {
     const daemon = await this.installed()
     if (daemon === undefined) throw new CodedError('service.absent')
     return daemon

@@ -1,7 +1,9 @@
 /** Finds out how the program that is running now can be started again, also after an upgrade. */
+
 import { realpathSync } from 'node:fs'
 import { findPackageJSON } from 'node:module'
 import { delimiter, dirname, isAbsolute, join, resolve, sep } from 'node:path'
+import { tryOrUndefined } from '../../base/index.ts'
 
 export interface ProgramCommand {
   /** The absolute path of a program, and its first arguments. */
@@ -46,10 +48,4 @@ function linkTo(folder: string, { PATH = '', HOME = '/' }: NodeJS.ProcessEnv): s
     .find((path) => !path.startsWith(target) && real(path)?.startsWith(target))
 }
 
-function real(path: string): string | undefined {
-  try {
-    return realpathSync(path)
-  } catch {
-    return undefined
-  }
-}
+const real = (path: string): string | undefined => tryOrUndefined(() => realpathSync(path))

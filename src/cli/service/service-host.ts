@@ -1,5 +1,6 @@
 /** The interface between a service manager and its machine, and the checks that all service managers share. */
-import { CodedError, commandLine } from '../../base/index.ts'
+import { readFile } from 'node:fs/promises'
+import { CodedError, commandLine, isErrorWithCode } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
 import type { ProgramCommand } from './program.ts'
 
@@ -34,7 +35,7 @@ export async function readNodePid(host: ServiceHost, dataDir: string): Promise<n
   try {
     return (await host.connect(dataDir).status()).pid
   } catch (thrown) {
-    if (thrown instanceof CodedError && thrown.code === 'node.not_running') return undefined
+    if (isErrorWithCode(thrown, 'node.not_running')) return undefined
     throw thrown
   }
 }
@@ -49,4 +50,20 @@ export async function runServiceCommand(
   if (code === 0) return
   const reason = stderr.trim() || `exit code ${code}`
   throw new CodedError('service.command_failed', { command: commandLine(shown), reason })
+}
+
+/** The installed systemd unit or launchd property list. */
+export interface ServiceFile {
+  readonly text: string
+  readonly dataDir: string
+}
+
+/** `undefined` if the file is missing, or was not written by populi. */
+export async function readServiceFile(
+  path: string,
+  findDataDir: (text: string) => string | undefined,
+): Promise<ServiceFile | undefined> {
+  const text = await readFile(path, 'utf8').catch(() => '')
+  const dataDir = findDataDir(text)
+  return dataDir === undefined ? undefined : { text, dataDir }
 }

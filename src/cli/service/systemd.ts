@@ -4,10 +4,17 @@
  */
 
 import { existsSync } from 'node:fs'
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, commandLine } from '../../base/index.ts'
-import { readNodePid, runServiceCommand, type ServiceHost, sudoBlocker } from './service-host.ts'
+import {
+  readNodePid,
+  readServiceFile,
+  runServiceCommand,
+  type ServiceFile,
+  type ServiceHost,
+  sudoBlocker,
+} from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 import { dataDirOf, type UnitSpec, unitText } from './unit.ts'
 import { SYSTEMCTL_SHOW_ARGS, unitState } from './unit-state.ts'
@@ -21,11 +28,6 @@ const POLL_EVERY_MS = 200
 export interface SystemdHost extends ServiceHost {
   /** A folder that exists only if the machine was booted with systemd. */
   readonly bootedPath: string
-}
-
-interface Unit {
-  readonly text: string
-  readonly dataDir: string
 }
 
 export class SystemdService implements ServiceManager {
@@ -85,16 +87,16 @@ export class SystemdService implements ServiceManager {
   }
 
   async restart(): Promise<ServiceView> {
-    return this.start('restart', (await this.present()).dataDir)
+    return this.start('restart', (await this.requireInstalled()).dataDir)
   }
 
   async stop(): Promise<void> {
-    await this.present()
+    await this.requireInstalled()
     await this.systemctl('stop', UNIT)
   }
 
   async remove(): Promise<void> {
-    await this.present()
+    await this.requireInstalled()
     await this.systemctl('disable', '--now', UNIT)
     await rm(this.unitPath, { force: true })
     await this.systemctl('daemon-reload')
@@ -126,13 +128,11 @@ export class SystemdService implements ServiceManager {
     return unitState((await this.host.call(this.command(...SYSTEMCTL_SHOW_ARGS, UNIT))).stdout)
   }
 
-  private async installed(): Promise<Unit | undefined> {
-    const text = await readFile(this.unitPath, 'utf8').catch(() => undefined)
-    const dataDir = text === undefined ? undefined : dataDirOf(text)
-    return text === undefined || dataDir === undefined ? undefined : { text, dataDir }
+  private installed(): Promise<ServiceFile | undefined> {
+    return readServiceFile(this.unitPath, dataDirOf)
   }
 
-  private async present(): Promise<Unit> {
+  private async requireInstalled(): Promise<ServiceFile> {
     const unit = await this.installed()
     if (unit === undefined) throw new CodedError('service.absent')
     return unit

@@ -1,5 +1,5 @@
 /** `populi up --on` and `--peer-address` on a machine that is set up. */
-import { CodedError } from '../../base/index.ts'
+import { CodedError, isErrorWithCode } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { AllowView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
@@ -46,7 +46,7 @@ export async function allowOnRunningNode(cli: Cli, flags: ConfigFlags): Promise<
   if (status === undefined) return false
   const request = { on: String(peerOn ?? ''), addresses: String(memberAddresses ?? '') }
   const allowed = await cli.client.allow(request).catch((thrown: unknown) => {
-    if (!(thrown instanceof CodedError) || thrown.code !== 'wire.unknown_type') throw thrown
+    if (!isErrorWithCode(thrown, 'wire.unknown_type')) throw thrown
     throw new CodedError('control.older_node', {
       version: status.version,
       options: '--on and --peer-address',

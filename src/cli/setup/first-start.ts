@@ -3,17 +3,18 @@
  * are prompted; scripts pass options. On a machine that is already set up, it only starts the node.
  */
 
-import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
+import { CodedError, describeFileError, isErrorWithCode, LIMITS } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
-import { canPromptUser } from '../commands/expel.ts'
 import { createJoinRetryReporter, readInvite } from '../commands/join.ts'
+import { canPromptUser } from '../confirm.ts'
+import type { MeshMachine } from '../deps.ts'
 import { absolutePath } from '../io.ts'
 import { NETWORK_FLAGS, persistNetworkFlags } from './allow.ts'
 import { isInteractiveSession, startInstalledService, warnAboutForegroundNode } from './installed-service.ts'
 import { buildJoinInstructions, formatPopuliCommand, printSetupSummary } from './introduction.ts'
-import { findMembership, type Machine, refuseOtherName, repeatSetUp } from './membership.ts'
+import { findMembership, refuseOtherName, repeatSetUp } from './membership.ts'
 import { proposedInterfaces } from './proposed-interfaces.ts'
 import type { InviteForWords, UserPrompter } from './questions.ts'
 import { exchangeWordsInteractively, resolveInviteOrWords } from './typed-words.ts'
@@ -49,23 +50,23 @@ export async function startOrSetUp(
   foreground: Foreground,
 ): Promise<void> {
   const { join, newKey = false } = options
-  const isAsked = join === undefined && options.new === undefined
+  const isInteractive = join === undefined && options.new === undefined
   if (join !== undefined && options.new === true)
     throw new CodedError('input.invalid', { field: 'options', got: '--join --new', accepts: 'one of them' })
-  if (newKey && isAsked && !canPromptUser(cli))
+  if (newKey && isInteractive && !canPromptUser(cli))
     throw new CodedError('input.invalid', {
       field: 'options',
       got: '--new-key',
       accepts: '--join or --new as well, because there is no terminal to ask',
     })
-  if (isAsked && !newKey && options.nodeId !== undefined) {
+  if (isInteractive && !newKey && options.nodeId !== undefined) {
     const { readMeshNodeIds } = await import('./new-key.ts')
     // Errors in reading the name are ignored here, because starting the node reports them.
     refuseOtherName((await readMeshNodeIds(cli).catch(() => undefined))?.nodeId, options.nodeId)
   }
   const readGiven = join === undefined ? undefined : await readerOf(cli, join)
   const run = (): Promise<void> =>
-    startOrMake(cli, options, { readGiven, flags, foreground }).catch(async (thrown: unknown) => {
+    startOrEnrol(cli, options, { readGiven, flags, foreground }).catch(async (thrown: unknown) => {
       throw (await alreadyUp(cli, thrown, flags)) ?? thrown
     })
   if (!newKey && !canPromptUser(cli)) return run()
@@ -75,7 +76,7 @@ export async function startOrSetUp(
 
 /** Rewords `store.in_use` for its usual cause: the node is already running. */
 async function alreadyUp(cli: Cli, thrown: unknown, flags: ConfigFlags): Promise<CodedError | undefined> {
-  if (!(thrown instanceof CodedError) || thrown.code !== 'store.in_use') return undefined
+  if (!isErrorWithCode(thrown, 'store.in_use')) return undefined
   const status = await cli.client.status().catch(() => undefined)
   const hint = Object.keys(flags).every((name) => NETWORK_FLAGS.has(name))
     ? `${formatPopuliCommand(cli, 'status')} shows its state, and ${formatPopuliCommand(cli, 'down')} stops it`
@@ -97,11 +98,11 @@ interface Start {
   readonly foreground: Foreground
 }
 
-async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promise<void> {
+async function startOrEnrol(cli: Cli, options: SetupOptions, start: Start): Promise<void> {
   const { flags, foreground } = start
-  const isAsked = options.join === undefined && options.new === undefined
+  const isInteractive = options.join === undefined && options.new === undefined
   const isDetached = options.detach === true
-  if (isAsked) {
+  if (isInteractive) {
     const mayServe = options.service !== false
     if (mayServe && (await startInstalledService(cli, flags, isDetached))) return
     const left = await persistNetworkFlags(cli, flags, isDetached)
@@ -114,7 +115,7 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
           )
       })
     } catch (thrown) {
-      const isNew = thrown instanceof CodedError && thrown.code === 'store.absent'
+      const isNew = isErrorWithCode(thrown, 'store.absent')
       if (!isNew || !canPromptUser(cli)) throw thrown
     }
   }
@@ -123,19 +124,19 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
   // Fail before creating anything, because under sudo the mesh would also belong to root.
   if (blocker?.code === 'service.under_sudo')
     throw new CodedError(blocker.code, { ...blocker.details, command: 'populi up' })
-  const made = await setUp(cli, options, start, isAsked)
-  const isFirst = isAsked && made.isFounder
+  const made = await setUp(cli, options, start, isInteractive)
+  const isFirst = isInteractive && made.isFounder
   const tellNext = async (): Promise<void> => {
     if (isFirst) await cli.io.stdout.write(`\n${await buildJoinInstructions(cli, true)}`)
   }
   // Log output would hide the three invite words that the user has to read.
-  const logsOnlyErrors = isAsked && !isDetached && cli.io.env['POPULI_LOG_LEVEL'] === undefined
+  const logsOnlyErrors = isInteractive && !isDetached && cli.io.env['POPULI_LOG_LEVEL'] === undefined
   // These settings are already saved in populi.toml. As flags they would override a later `populi lend off` or newly allowed networks.
   const { lend: _lend, peerOn: _on, memberAddresses: _addresses, ...flagged } = made.settings
   const settings = logsOnlyErrors ? { logLevel: 'error', ...flagged } : flagged
   if (!hasService) return foreground(settings, tellNext)
   try {
-    return await printSetupSummary(cli, made, await cli.deps.service.install(cli.dataDir), isAsked)
+    return await printSetupSummary(cli, made, await cli.deps.service.install(cli.dataDir), isInteractive)
   } catch (thrown) {
     if (!(thrown instanceof CodedError) || !NO_SERVICE.has(thrown.code)) throw thrown
     await cli.say(
@@ -153,7 +154,7 @@ const NO_SERVICE: ReadonlySet<string> = new Set([
   'service.command_failed',
 ])
 
-interface NewMachine extends Machine {
+interface NewMachine extends MeshMachine {
   readonly settings: ConfigFlags
 }
 
@@ -161,12 +162,12 @@ async function setUp(
   cli: Cli,
   { at, nodeId }: SetupOptions,
   { readGiven, flags: settings }: Start,
-  isAsked: boolean,
+  isInteractive: boolean,
 ): Promise<NewMachine> {
-  if (isAsked) return askAndMake(cli, { invite: undefined, nodeId, settings }, at)
+  if (isInteractive) return askAndEnrol(cli, { nodeId, settings }, at)
   const machine = await findMembership(cli)
   if (machine === undefined)
-    return make(cli, {
+    return enrol(cli, {
       invite: readGiven && (await resolveInviteOrWords(cli, await readGiven(), { at, settings })),
       nodeId,
       settings,
@@ -175,7 +176,7 @@ async function setUp(
   return { ...machine, settings }
 }
 
-async function make(cli: Cli, { invite, nodeId, settings: given }: Plan): Promise<NewMachine> {
+async function enrol(cli: Cli, { invite, nodeId, settings: given }: Plan): Promise<NewMachine> {
   // Legacy HTTP routes are off by default: only legacy clients use them, and they need a secret on non-loopback addresses.
   const settings = { facadeLegacy: false, ...given }
   const options = { dataDir: cli.dataDir, nodeId, settings }
@@ -185,7 +186,11 @@ async function make(cli: Cli, { invite, nodeId, settings: given }: Plan): Promis
   return { ...made, settings, isFounder: invite === undefined }
 }
 
-async function askAndMake(cli: Cli, { nodeId, settings }: Plan, at: string | undefined): Promise<NewMachine> {
+async function askAndEnrol(
+  cli: Cli,
+  { nodeId, settings }: Omit<Plan, 'invite'>,
+  at: string | undefined,
+): Promise<NewMachine> {
   // Loaded lazily, because only interactive setup needs these modules and they would slow down every command.
   const [{ askSetupQuestions }, { Terminal }] = await Promise.all([
     import('./questions.ts'),
@@ -206,7 +211,7 @@ async function askAndMake(cli: Cli, { nodeId, settings }: Plan, at: string | und
       ...(on.length > 0 && { peerOn: on }),
       ...(lend !== undefined && { lend }),
     }
-    return await makeUntilItWorks(
+    return await enrolWithRetries(
       cli,
       { person, forWords },
       { invite, nodeId, settings: { ...answers, ...settings } },
@@ -217,7 +222,7 @@ async function askAndMake(cli: Cli, { nodeId, settings }: Plan, at: string | und
 }
 
 /** Prompts for another name or invite whenever the mesh rejects one. */
-async function makeUntilItWorks(
+async function enrolWithRetries(
   cli: Cli,
   { person, forWords }: { readonly person: UserPrompter; readonly forWords: InviteForWords },
   first: Plan,
@@ -225,7 +230,7 @@ async function makeUntilItWorks(
   const { askForInvite } = await import('./questions.ts')
   for (let plan = first; ; ) {
     try {
-      return await make(cli, plan)
+      return await enrol(cli, plan)
     } catch (thrown) {
       if (!(thrown instanceof CodedError) || !/^(enrol|credential)\./.test(thrown.code)) throw thrown
       await person.tell(`This did not work: ${thrown.message}.\n`)

@@ -1,9 +1,9 @@
 /** `populi up` on a machine that is set up starts the service, so that the node outlives the terminal (ADR 0035). */
-import { CodedError, isSecretVariable } from '../../base/index.ts'
+import { isErrorWithCode, isSecretVariable } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
-import { canPromptUser } from '../commands/expel.ts'
 import { bootAdvice } from '../commands/service.ts'
+import { canPromptUser } from '../confirm.ts'
 import { joinWithAnd } from '../render/text.ts'
 import type { ServiceView } from '../service/service-manager.ts'
 import { formatNodeUpMessage, formatPopuliCommand, sayOwnerAdvice } from './introduction.ts'
@@ -45,7 +45,7 @@ export async function startInstalledService(
     await sayOwnerAdvice(cli, remoteExecute.enabled)
   } catch (thrown) {
     // On macOS, the account may have lost its sudo rights.
-    if (!(thrown instanceof CodedError) || thrown.code !== 'service.command_failed') throw thrown
+    if (!isErrorWithCode(thrown, 'service.command_failed')) throw thrown
     await cli.say(`The node runs without its service, because ${thrown.message}.\n`)
     return false
   }

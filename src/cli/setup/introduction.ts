@@ -2,32 +2,28 @@ import { commandLine } from '../../base/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { bootAdvice } from '../commands/service.ts'
-import { formatExpirySuffix, formatRole, isPermanentAdmin, type Membership } from '../render/role.ts'
+import type { MeshMachine } from '../deps.ts'
+import { formatExpirySuffix, formatRole, isPermanentAdmin } from '../render/role.ts'
 import type { InstalledService, ServiceView } from '../service/service-manager.ts'
 import { formatInviteWords, requestInviteWords } from './shown-words.ts'
 
-interface Machine extends Membership {
-  readonly nodeId: string
-  readonly dataDir: string
-  readonly isFounder: boolean
-}
-
 const INVITE_TTL_MS = 900_000
-const LOOPBACK = /^https?:\/\/(127\.|\[::1\])/
+
+export const isLoopbackUrl = (url: string): boolean => /^https?:\/\/(127\.|\[::1\])/.test(url)
 
 /**
  * Prints that the new machine is up, and the next steps.
- * @param isAsked whether setup is interactive. Only then is an invite printed, because a secret must not end up in a script's log.
+ * @param isInteractive only an interactive setup prints an invite, because a secret must not end up in a script's log.
  */
 export async function printSetupSummary(
   cli: Cli,
-  machine: Machine,
+  machine: MeshMachine,
   service: InstalledService,
-  isAsked: boolean,
+  isInteractive: boolean,
 ): Promise<void> {
   const { nodeId, isFounder } = machine
   const { remoteExecute } = await cli.client.status()
-  const next = isFounder ? await buildJoinInstructions(cli, isAsked) : ''
+  const next = isFounder ? await buildJoinInstructions(cli, isInteractive) : ''
   await sayOwnerAdvice(cli, remoteExecute.enabled)
   await cli.answer({ event: 'installed', ...machine, service }, () =>
     [
@@ -59,13 +55,15 @@ function lendingText(cli: Cli, { enabled, reason }: StatusView['remoteExecute'])
     : `It runs nothing for your other machines until you say ${formatPopuliCommand(cli, 'lend', 'on')}.\n`
 }
 
-/** Instructions for joining another machine to this one. @param isAsked whether setup is interactive, in which case an invite is included. */
-export async function buildJoinInstructions(cli: Cli, isAsked: boolean): Promise<string> {
+/** Instructions for joining another machine to this one. In an interactive setup they include an invite. */
+export async function buildJoinInstructions(cli: Cli, isInteractive: boolean): Promise<string> {
   const { facadeUrls } = await cli.client.status()
-  if (!facadeUrls.some((url) => !LOOPBACK.test(url)))
+  if (facadeUrls.every(isLoopbackUrl))
     return `Other machines cannot reach this one. To change that, run ${formatPopuliCommand(cli, 'up', '--on', 'NAME')} with the name of a network interface.\n`
   // A failure to create the invite, for example because there is no leader yet, must not fail the setup.
-  const made = isAsked ? await cli.client.invite({ ttlMs: INVITE_TTL_MS }).catch(() => undefined) : undefined
+  const made = isInteractive
+    ? await cli.client.invite({ ttlMs: INVITE_TTL_MS }).catch(() => undefined)
+    : undefined
   if (made === undefined)
     return `To add a machine, run ${formatPopuliCommand(cli, 'invite')} here, and \`populi up\` there.\n`
   const { invite } = made

@@ -1,24 +1,21 @@
 /** `populi up --join` or `--new` on a machine that is already set up, as when a container restarts with the same command. */
-import { CodedError, toCodedError } from '../../base/index.ts'
+
+import { CodedError, isErrorWithCode, toCodedError } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
-import type { EnrolledNode } from '../deps.ts'
+import type { MeshMachine } from '../deps.ts'
 import { printable } from '../render/text.ts'
 import { formatPopuliCommand } from './introduction.ts'
 
-export interface Machine extends EnrolledNode {
-  readonly isFounder: boolean
-}
-
 /** After these errors, the machine needs a new key. */
 export const isOutOfMesh = (thrown: unknown): thrown is CodedError =>
-  thrown instanceof CodedError && (thrown.code === 'node.left' || thrown.code === 'node.ended')
+  isErrorWithCode(thrown, 'node.left', 'node.ended')
 
 /**
  * `undefined` for a new machine, and for a folder that cannot be read, which the next step reports.
  * @throws CodedError `node.left`, `node.ended`
  */
-export async function findMembership({ deps, dataDir }: Cli): Promise<Machine | undefined> {
+export async function findMembership({ deps, dataDir }: Cli): Promise<MeshMachine | undefined> {
   try {
     return await deps.readMembership(dataDir)
   } catch (thrown) {
@@ -45,7 +42,7 @@ interface Repeated {
  * Prepares an already set-up machine to start, unless the options refer to a different mesh.
  * @throws CodedError `store.exists`, `enrol.expelled`, `node.named`, `config.…`
  */
-export async function repeatSetUp(cli: Cli, machine: Machine, asked: Repeated): Promise<void> {
+export async function repeatSetUp(cli: Cli, machine: MeshMachine, asked: Repeated): Promise<void> {
   const { deps, dataDir: path } = cli
   const { nodeId: node, scopeId: scope } = machine
   if (asked.readGiven === undefined && !machine.isFounder)

@@ -1,6 +1,6 @@
 /** `populi up --new-key` archives the machine's data and sets it up as a new machine. It is for cloned disks and for moving to another mesh. */
 
-import { CodedError, toCodedError } from '../../base/index.ts'
+import { isErrorWithCode, toCodedError } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
 import { stopNode } from '../commands/down.ts'
 import { printable } from '../render/text.ts'
@@ -42,7 +42,7 @@ export async function readMeshNodeIds(
     const others = nodes.filter(({ self, status }) => !self && status !== 'legacy')
     return own && { nodeId: own.nodeId, others: others.map(({ nodeId }) => nodeId) }
   } catch (thrown) {
-    ifNotRunning(thrown)
+    ignoreNotRunning(thrown)
     return cli.deps.machineAtRest(cli.dataDir)
   }
 }
@@ -56,7 +56,7 @@ export async function withNewKey(cli: Cli, setUp: () => Promise<void>): Promise<
   // Stop the service first, or it would restart the node.
   if (isServed) await cli.deps.service.stop()
   try {
-    await stopNode(cli, isServed).catch(ifNotRunning)
+    await stopNode(cli, isServed).catch(ignoreNotRunning)
     await archiveAndSetUp(cli, setUp)
   } catch (thrown) {
     if (isServed) await restartService(cli)
@@ -87,7 +87,6 @@ async function restartService(cli: Cli): Promise<void> {
   }
 }
 
-function ifNotRunning(thrown: unknown): void {
-  const isStopped = thrown instanceof CodedError && ['node.not_running', 'store.absent'].includes(thrown.code)
-  if (!isStopped) throw thrown
+function ignoreNotRunning(thrown: unknown): void {
+  if (!isErrorWithCode(thrown, 'node.not_running', 'store.absent')) throw thrown
 }

@@ -1,14 +1,11 @@
 /** `populi join --wait-ready`: waits until a newly joined node is operational. */
-import { CodedError, LIMITS } from '../../base/index.ts'
+import { CodedError, isErrorWithCode, LIMITS } from '../../base/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
 import { duration } from '../render/time.ts'
 
 const POLL_EVERY_MS = 250
-/** Errors that skip the trial task: the worker role may not submit tasks, and a witness runs none. */
-const NO_TRIAL: ReadonlySet<string> = new Set(['role.not_allowed', 'node.witness'])
-
 export interface Readiness {
   readonly leader: string
   readonly gpus: number
@@ -72,7 +69,8 @@ async function runTrial({ client }: Cli, nodeId: string, withinMs: number): Prom
     const { state, error } = await client.wait(taskId, AbortSignal.timeout(withinMs))
     return state === 'completed' || (error ?? `\`populi task ${taskId}\` says why`)
   } catch (thrown) {
-    if (thrown instanceof CodedError && NO_TRIAL.has(thrown.code)) return false
+    // The worker role may not submit tasks, and a witness runs none.
+    if (isErrorWithCode(thrown, 'role.not_allowed', 'node.witness')) return false
     throw thrown
   }
 }

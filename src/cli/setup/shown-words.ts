@@ -1,5 +1,5 @@
 /** Shows the three words that stand for an invite on the inviting machine's terminal. */
-import { CodedError, LIMITS } from '../../base/index.ts'
+import { isErrorWithCode, LIMITS } from '../../base/index.ts'
 import type { WordsView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { printable } from '../render/text.ts'
@@ -16,7 +16,7 @@ export async function requestInviteWords(
   try {
     return await cli.client.words(request)
   } catch (thrown) {
-    if (thrown instanceof CodedError && thrown.code === 'wire.unknown_type') return undefined
+    if (isErrorWithCode(thrown, 'wire.unknown_type')) return undefined
     throw thrown
   }
 }

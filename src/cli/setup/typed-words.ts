@@ -1,6 +1,8 @@
 /** Exchanges three words, entered by a user or passed by a script, for an invite. */
+
 import { CodedError } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
+import { canPromptUser } from '../confirm.ts'
 import type { UserPrompter } from './questions.ts'
 
 /** The option `--at`, and the flags of the command, which may name a proxy. */
@@ -16,7 +18,7 @@ export async function resolveInviteOrWords(cli: Cli, given: string, where: Where
   // Loaded lazily, because the module is large and rarely needed.
   const { looksLikeWords } = await import('../../words/index.ts')
   if (!looksLikeWords(given)) return given
-  if (cli.json || !cli.io.isStdinTerminal || !cli.io.stderr.isTerminal) return exchange(cli, given, where)
+  if (!canPromptUser(cli)) return exchange(cli, given, where)
   const { Terminal } = await import('./terminal.ts')
   const person = new Terminal(cli, 'joining')
   try {

@@ -1,6 +1,7 @@
 /** Identifies a container's processes. Every account can read these `/proc` files, whatever the process has done to its environment. */
+
 import { readFileSync } from 'node:fs'
-import { tryReadProcFile } from './processes.ts'
+import { readProcessFile, tryReadProcFile } from './processes.ts'
 
 /** Whether any mount path of the process contains `part`. */
 export function hasMount(pid: number, part: string): boolean {
@@ -15,7 +16,7 @@ export function hasMount(pid: number, part: string): boolean {
 
 /** The pid of a process inside its container; `undefined` if it is in our pid namespace or has ended. */
 export function innerPidOf(pid: number): number | undefined {
-  const status = tryReadProcFile(() => readFileSync(`/proc/${pid}/status`, 'utf8')) ?? ''
+  const status = readProcessFile(pid, 'status') ?? ''
   const inner = /^NSpid:.*\d\t(\d+)$/m.exec(status)?.[1]
   return inner === undefined ? undefined : Number(inner)
 }

@@ -19,7 +19,7 @@ export function findNvidiaDeviceNodes(uuids: readonly string[], root = '/'): Nvi
   const folder = join(root, 'proc/driver/nvidia/gpus')
   const minors = new Map(
     listKernelFolder(folder).map((address) => {
-      const text = readKernelFile(join(folder, address, 'information')) ?? ''
+      const text = readKernelFile(join(folder, address, 'information'))
       return [/^GPU UUID:\s*(\S+)/m.exec(text)?.[1], /^Device Minor:\s*(\d+)/m.exec(text)?.[1]]
     }),
   )

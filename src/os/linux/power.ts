@@ -1,13 +1,12 @@
 /** Detects whether this machine is a laptop, is plugged in, and can suspend. */
 
-import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { readKernelFile } from './kernel-files.ts'
+import { listKernelFolder, readKernelFile } from './kernel-files.ts'
 
 const SUPPLIES = '/sys/class/power_supply'
 
 /** Reads one attribute of a power supply. */
-type Supply = (attribute: string) => string | undefined
+type Supply = (attribute: string) => string
 
 export const hasBattery = (folder: string = SUPPLIES): boolean => suppliesIn(folder).some(isBattery)
 
@@ -25,21 +24,13 @@ const isBattery = (supply: Supply): boolean => supply('type') === 'Battery'
 
 /** The machine's own power supplies, excluding those of peripherals such as a mouse or a headset. */
 function suppliesIn(folder: string): readonly Supply[] {
-  return (unlessMissing(() => readdirSync(folder)) ?? [])
+  return listKernelFolder(folder)
     .map(
       (name): Supply =>
         (attribute) =>
-          unlessMissing(() => readFileSync(join(folder, name, attribute), 'utf8').trim()),
+          readKernelFile(join(folder, name, attribute)).trim(),
     )
     .filter((supply) => supply('scope') !== 'Device')
-}
-
-function unlessMissing<Value>(read: () => Value): Value | undefined {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
 }
 
 export const canSuspend = (): boolean => readKernelFile('/sys/power/state').trim() !== ''

@@ -1,5 +1,8 @@
 /** Which program a process belongs to, for a process that the GPU driver lists. */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+
+import { readFileSync, readlinkSync } from 'node:fs'
+import { tryOrUndefined } from '../../base/index.ts'
+import { listKernelFolder } from './kernel-files.ts'
 import { readProcess, readStatus } from './processes.ts'
 
 interface Ancestor {
@@ -21,23 +24,15 @@ export function ancestryOf(pid: number): readonly Ancestor[] {
 
 /** False also for a process of another account. */
 export function hasSocket(pid: number, inode: string): boolean {
-  const files = orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? []
+  const files = listKernelFolder(`/proc/${pid}/fd`)
   return files.some(
-    (file) => orUndefined(() => readlinkSync(`/proc/${pid}/fd/${file}`)) === `socket:[${inode}]`,
+    (file) => tryOrUndefined(() => readlinkSync(`/proc/${pid}/fd/${file}`)) === `socket:[${inode}]`,
   )
 }
 
 /** Whether we can see the sockets of process `pid`: it must belong to our account and not be in a container. */
 export function canSeeSocketsOf(pid: number): boolean {
-  return orUndefined(() => readlinkSync(`/proc/${pid}/ns/net`)) === readlinkSync('/proc/self/ns/net')
-}
-
-function orUndefined<Value>(read: () => Value): Value | undefined {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => readlinkSync(`/proc/${pid}/ns/net`)) === readlinkSync('/proc/self/ns/net')
 }
 
 /** Translates a path as process `pid` sees it (with its own working directory and root) into a path that we can open. */

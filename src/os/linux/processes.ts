@@ -73,9 +73,7 @@ function listFew(since: readonly number[]): ProcessInfo[] | undefined {
   for (let last = lastPid(); last !== pid - 1 || pid === first; last = lastPid()) {
     if (last < Math.max(pid, ...since) || last - first > FEW_PIDS_MAX) return undefined
     for (; pid <= last; pid++) {
-      const stat = existsSync(`/proc/${pid}`)
-        ? tryReadProcFile(() => readFileSync(`/proc/${pid}/stat`, 'utf8'))
-        : undefined
+      const stat = existsSync(`/proc/${pid}`) ? readProcessFile(pid, 'stat') : undefined
       if (stat !== undefined && !isThread(stat)) found.push(parseStat(stat))
     }
   }
@@ -105,7 +103,7 @@ const LISTINGS_MAX = 20
 export function readProcess(pid: number | string): ProcessInfo | undefined {
   // Node reads text in half the time that it needs for bytes, and this file is read for every process. A name that is
   // not valid UTF-8 comes out garbled, which is harmless because no caller reads it.
-  const stat = tryReadProcFile(() => readFileSync(`/proc/${pid}/stat`, 'utf8'))
+  const stat = readProcessFile(pid, 'stat')
   return stat === undefined ? undefined : parseStat(stat)
 }
 
@@ -119,7 +117,7 @@ export function isAlive({ pid, startTicks }: ProcessIdentity): boolean {
 export function readStatus(
   pid: number,
 ): { readonly name: string; readonly handlesInterrupt: boolean } | undefined {
-  const status = tryReadProcFile(() => readFileSync(`/proc/${pid}/status`, 'utf8'))
+  const status = readProcessFile(pid, 'status')
   if (status === undefined) return undefined
   const field = (name: string): string => new RegExp(`^${name}:\t(.*)$`, 'm').exec(status)?.[1] ?? ''
   // The mask is hexadecimal, and its lowest bit stands for signal 1. INT is signal 2.
@@ -132,12 +130,12 @@ export const CGROUPS_FOLDER = '/sys/fs/cgroup'
 
 /** The control group (version 2) of a process, such as `/system.slice/populi.service`; `undefined` when it has ended. */
 export function controlGroupOf(pid: number): string | undefined {
-  return /^0::(.*)$/m.exec(tryReadProcFile(() => readFileSync(`/proc/${pid}/cgroup`, 'utf8')) ?? '')?.[1]
+  return /^0::(.*)$/m.exec(readProcessFile(pid, 'cgroup') ?? '')?.[1]
 }
 
 /** The command line, for display. Empty when the process has ended. */
 export function commandLineOf(pid: number): string {
-  const words = tryReadProcFile(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8')) ?? ''
+  const words = readProcessFile(pid, 'cmdline') ?? ''
   return words.replaceAll('\0', ' ').trim().slice(0, LIMITS.leftCommandCharsMax).toWellFormed()
 }
 
@@ -252,3 +250,7 @@ export function tryReadProcFile<Text>(read: () => Text): Text | undefined {
     throw error
   }
 }
+
+/** The text of `/proc/PID/NAME`, with the error handling of `tryReadProcFile`. */
+export const readProcessFile = (pid: number | string, name: string): string | undefined =>
+  tryReadProcFile(() => readFileSync(`/proc/${pid}/${name}`, 'utf8'))

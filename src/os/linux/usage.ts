@@ -1,14 +1,14 @@
 /** The CPU time and memory that the machine and its processes use (proc(5)). */
 
-import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
+import { readKernelFile } from './kernel-files.ts'
 
 /** `USER_HZ` is 100 on every Linux that Node supports. */
 const MS_PER_TICK = 10
 
 /** CPU ticks since boot, summed over all cores; zeros if `/proc/stat` is unavailable. */
 export function cpuTicks(): { readonly busy: number; readonly all: number } {
-  const [user = 0, nice = 0, system = 0, idle = 0, waiting = 0, ...more] = textOf('/proc/stat')
+  const [user = 0, nice = 0, system = 0, idle = 0, waiting = 0, ...more] = readKernelFile('/proc/stat')
     .split(/\s+/, 9)
     .slice(1)
     .map(Number)
@@ -18,7 +18,7 @@ export function cpuTicks(): { readonly busy: number; readonly all: number } {
 
 /** The CPU time of a process and of the children that it has waited for; 0 when it has ended. */
 export function cpuMsOf(pid: number): number {
-  const stat = textOf(`/proc/${pid}/stat`)
+  const stat = readKernelFile(`/proc/${pid}/stat`)
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * MS_PER_TICK
 }
@@ -29,15 +29,7 @@ export function cpuMsOf(pid: number): number {
  */
 export async function memoryKibOf(pid: number, isShared: boolean): Promise<number> {
   const rollup = isShared ? await readFile(`/proc/${pid}/smaps_rollup`, 'latin1').catch(() => '') : ''
-  const text = rollup.includes('Pss_Anon:') ? rollup : textOf(`/proc/${pid}/status`)
+  const text = rollup.includes('Pss_Anon:') ? rollup : readKernelFile(`/proc/${pid}/status`)
   const fields = text.matchAll(/^(?:Pss_|Rss)(?:Anon|Shmem):\s*(\d+)/gm)
   return [...fields].reduce((sum, [, kib]) => sum + Number(kib), 0)
-}
-
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, 'latin1')
-  } catch {
-    return ''
-  }
 }

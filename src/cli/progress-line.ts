@@ -1,0 +1,27 @@
+import type { Sink } from './io.ts'
+import { cutText } from './render/text.ts'
+
+const CLEAR = '\r\x1b[K'
+
+/** One line that is redrawn in place. Nothing is written unless the output is a terminal. */
+export class ProgressLine {
+  private readonly sink: Sink
+  private isShown = false
+
+  constructor(sink: Sink) {
+    this.sink = sink
+  }
+
+  async draw(text: string): Promise<void> {
+    if (!this.sink.isTerminal) return
+    this.isShown = true
+    await this.sink.write(`${CLEAR}${cutText(text, (this.sink.columns ?? 80) - 1)}`)
+  }
+
+  /** Call this before printing other text. */
+  async clear(): Promise<void> {
+    if (!this.isShown) return
+    this.isShown = false
+    await this.sink.write(CLEAR)
+  }
+}
