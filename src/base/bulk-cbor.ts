@@ -1,8 +1,8 @@
-/** CBOR for messages that carry input or output. Their large byte strings are not copied, so they must not change afterwards. */
+/** CBOR for messages that carry input or output. Their large byte strings are not copied, so callers must not modify the bytes afterwards. */
 import { type DecodeOptions, Token, Type } from 'cborg'
 import { TextTokenizer } from './text-marks.ts'
 
-/** From this length on, the head of a byte string is `BYTES_32` and four bytes. */
+/** From this length on, the CBOR header of a byte string is `BYTES_32` followed by a four-byte length. */
 export const BULK_BYTES_MIN = 0x1_0000
 const BYTES_32 = 0x5a
 const HEAD_BYTES = 5
@@ -13,7 +13,7 @@ export function bulkHead(length: number): Uint8Array {
   return head
 }
 
-/** An option for cborg's `decode` that returns views for large byte strings. Damaged ones are left to cborg, which reports them. */
+/** An option for cborg's `decode` that returns views for large byte strings. A malformed byte string is left to cborg, which throws the error. */
 export class BulkTokenizer extends TextTokenizer {
   constructor(bytes: Uint8Array, options: DecodeOptions) {
     super(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), options, 1)

@@ -11,7 +11,7 @@
  * nothing to read. So the uptime is read only after a jump of the wall clock, and otherwise every 50 ms, in case the wall clock was set back
  * at the same moment.
  *
- * On macOS the fine clock itself counts a suspend (`mach_continuous_time`), and the uptime has whole seconds, so it is not used.
+ * On macOS the fine clock itself counts a suspend (`mach_continuous_time`), and the uptime is not used, because its resolution is one second.
  *
  * All processes of one machine agree within one coarse step, so the guardian can be given absolute deadlines.
  */
@@ -50,7 +50,7 @@ const WALL_JUMP_MS = 10
 export class SystemClock implements Clock {
   private readonly source: ClockSource
   private suspendedMs: number
-  /** The fine clock at the last reading of the uptime, and how far the wall clock was ahead of it. */
+  /** Recorded when the uptime was last read: the monotonic time, and the wall time minus the monotonic time. */
   private comparedAtMs: number
   private wallAheadMs: number
 

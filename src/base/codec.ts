@@ -27,7 +27,7 @@ const ENCODE_OPTIONS = { ignoreUndefinedProperties: true } as const
 
 /**
  * Encodes a value without its `undefined` fields.
- * @param readings 0 for bytes that are only compared or signed, and 2 for bytes that a leader of version 0.1 may read and write again.
+ * @param readings how often the bytes will be decoded (see text-marks.ts): 0 for bytes that are only compared or signed, and 2 for bytes that a leader of version 0.1 may read and write again.
  */
 export function encode(value: unknown, readings: DecodeCount = 1): Uint8Array {
   const plain = encodePlain(value)
@@ -37,7 +37,7 @@ export function encode(value: unknown, readings: DecodeCount = 1): Uint8Array {
     readings > 0 && mayContainBom(short)
       ? cborEncode(value, { ...ENCODE_OPTIONS, typeEncoders: textEncoders(readings) })
       : short
-  // For some lengths cborg returns a Buffer. Its `slice` does not copy, unlike that of a plain `Uint8Array`.
+  // For some lengths cborg returns a Buffer. Convert it, because `Buffer.slice` shares memory where `Uint8Array.slice` copies.
   return bytes.constructor === Uint8Array
     ? bytes
     : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -68,7 +68,7 @@ export function decode<Schema extends z.ZodType>(
 
 /**
  * The first half of `decode`, for messages that have a faster reader than their schema.
- * @param readings the same as in `encode`, or 0 to read like version 0.1, which loses a U+FEFF that it wrote itself.
+ * @param readings the same as in `encode`, or 0 to decode like version 0.1, which drops a leading U+FEFF from texts.
  * @throws as `decode`
  */
 export function decodeUnchecked(bytes: Uint8Array, what: string, readings: DecodeCount = 1): unknown {

@@ -14,7 +14,7 @@ function exposed(): typeof globalThis.gc {
   setFlagsFromString('--expose-gc')
   const collect: unknown = process.getBuiltinModule('node:vm').runInNewContext('gc')
   setFlagsFromString('--no-expose-gc')
-  // Little survives these collections, so helper threads cost more to wake than they save.
+  // Few objects survive a forced minor collection, so waking V8's helper threads would take more time than it saves.
   setFlagsFromString('--no-parallel-scavenge')
   return collect as typeof globalThis.gc
 }

@@ -2,7 +2,7 @@
 import type { Reason } from './reasons.ts'
 import type { Resources } from './resources.ts'
 
-/** What can keep a machine from enforcing limits, with the limits that each blocker concerns. */
+/** The reasons why a machine cannot enforce limits, each with the limits that it affects. */
 const BLOCKERS = {
   limits_need_update: ['max_memory_mib', 'max_cores'],
   limits_need_cgroup_v2: ['max_memory_mib', 'max_cores'],

@@ -35,7 +35,7 @@ export class CodedError extends Error {
     return ERRORS[this.code].exitCode
   }
 
-  /** What the user can do. The detail `meant` adds a "did you mean" suggestion. */
+  /** Tells the user how to fix the error. The detail `meant` adds a "did you mean" suggestion. */
   get hint(): string {
     const { meant } = this.details
     const hint = fill(ERRORS[this.code].hint, this.details)

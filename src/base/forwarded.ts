@@ -1,6 +1,6 @@
 /** Distinguishes local requests from requests that a reverse proxy has forwarded to loopback. */
 
-/** Reverse proxies add one of these. `tailscale serve` adds the last three. */
+/** A reverse proxy adds at least one of these headers. `tailscale serve` adds the last three. */
 const PROXY_HEADERS = [
   'forwarded',
   'x-real-ip',

@@ -1,6 +1,6 @@
 /**
  * A group with a launcher starts a cluster on all its machines, and runs the command only on rank 0. A feature provides the
- * launcher. Its field and variable are declared here, because released requests, records and views have them.
+ * launcher. The launcher's field and variable are declared in `base`, because they are part of released requests, records and views.
  */
 import { z } from 'zod'
 

@@ -45,7 +45,7 @@ export const unixMs = (value: number): UnixMs => value as UnixMs
 
 const NODE_ID = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/
 const PEER_ID = /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/
-/** Numbers of 15 digits are exact in a `number`. A log that begins with a takeover has that many (`raft/outdated-log.ts`). */
+/** Numbers of 15 digits are exact in a `number`. After a takeover, log indexes have 15 digits (`raft/outdated-log.ts`). */
 const LEASE_ID = /^[1-9][0-9]{0,14}$/
 const TASK_ID = /^[1-9][0-9]{0,14}$/
 const SCOPE_ID = /^[a-z2-7]{16,52}$/

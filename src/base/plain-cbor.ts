@@ -3,12 +3,12 @@
  * bytes as cborg. All other values, and damaged bytes, are left to cborg, which also reports the errors. A test compares the two with random values
  * and bytes.
  *
- * One command takes 1 µs here and 5 µs with cborg, which would be a seventh of the time of a busy follower.
+ * One command takes 1 µs here and 5 µs with cborg. With cborg, a busy follower would spend a seventh of its time in the codec.
  */
 
 /** For larger values the codec saves nothing, because copying is most of their cost. */
 const SCRATCH_BYTES = 16 * 1024
-/** Deeper values are left to cborg, and so are circular ones. */
+/** Values that are nested deeper, including circular values, are left to cborg. */
 const DEPTH_MAX = 8
 
 const [UINT, BYTES, TEXT, LIST] = [0x00, 0x40, 0x60, 0x80]

@@ -17,7 +17,7 @@ export type GpuKind = (typeof GPU_KINDS)[number]
 export const GPU_KIND_CHOICES = [...GPU_KINDS, 'any'] as const
 
 const declaredResourcesSchema = z.object({
-  /** GPUs that only this task may use. Without any, it sees no GPU. */
+  /** The number of GPUs reserved for the task. A task that reserves none sees no GPU. */
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
   /** Workers default to `nvidia`, as older versions do. A submitter sets `amd` if its mesh has only AMD GPUs. */
   gpu_kind: z.enum(GPU_KIND_CHOICES).optional(),
@@ -31,9 +31,9 @@ const declaredResourcesSchema = z.object({
   memory_mib: z.int().positive().max(LIMITS.commandMemoryMibMax).optional(),
   /** Labels that the node must have, all of them. */
   labels: z.array(z.string().min(1).max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly().optional(),
-  /** Names that the node must have in its `[paths]`. Only these are replaced in the command. Version 0.1 reports no paths, so it gets no such task. */
+  /** Names that the node must have in its `[paths]`. Only the listed names are expanded in the command. Version 0.1 reports no paths, so its nodes get no task with paths. */
   paths: z.array(z.string().min(1).max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().optional(),
-  /** The command runs in a container of this image. Older workers report no container engine, so they get no such task. */
+  /** The command runs in a container of this image. Older workers report no container engine, so they get no task with an image. */
   image: z.string().regex(IMAGE_NAME).max(LIMITS.imageNameCharsMax).optional(),
   min_driver: version.optional(),
   min_cuda: version.optional(),

@@ -1,3 +1,3 @@
-/** What a machine of the mesh may do (ADR 0049). Each machine has one role. Its credential says which. */
+/** A role determines a machine's permissions in the mesh (ADR 0049). Each machine has one role, named in its credential. */
 export const ROLES = ['admin', 'worker', 'submitter'] as const
 export type Role = (typeof ROLES)[number]

@@ -1,4 +1,4 @@
-// biome-ignore-all lint/style/noRestrictedGlobals: two adapters that do not import each other dial with it.
+// biome-ignore-all lint/style/noRestrictedGlobals: this file needs timers, and is in base because two adapters that may not import each other use it.
 /**
  * Connects to a peer that has several addresses ("Happy Eyeballs", RFC 8305). An address that drops packets fails only after seconds, so the next
  * address is tried at the same time.
@@ -9,7 +9,7 @@ const STAGGER_MS = 300
 
 /**
  * Starts an attempt for the first candidate, then another one every 300 ms, or at once when all running ones have failed. The first attempt that
- * succeeds wins, and the signals of the others are aborted. An attempt calls `answers` when the other side responds. No new attempt starts while it
+ * succeeds wins, and the signals of the others are aborted. An attempt calls `answers` when the other side responds. No new attempt starts while an answered attempt
  * continues, so that a good address does not lose because one side is busy.
  * @throws AggregateError with the failures of all attempts, in the order of the candidates. After `signal` is aborted, no attempt starts.
  */

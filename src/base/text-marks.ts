@@ -1,6 +1,6 @@
 /**
  * Preserves texts that begin with U+FEFF. cborg decodes texts with a `TextDecoder`, which takes this character for a byte order mark and drops it.
- * So a text that begins with it is written with one more such character for each decoder on its way
+ * So a text that begins with U+FEFF gets one extra U+FEFF for each time that it will be decoded
  * ([ADR 0026](../../docs/decisions/0026-entries-that-every-replica-reads-alike.md)).
  */
 import { type DecodeOptions, type EncodeOptions, Token, Tokenizer, Type } from 'cborg'

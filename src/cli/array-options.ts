@@ -17,7 +17,7 @@ export interface ArrayOptions {
   readonly atOnce?: number
 }
 
-/** The default of version 0.2, whose node needs the number in each request. */
+/** The default of `--at-once` in version 0.2. A node of that version requires `atOnce` in every array request. */
 const OLDER_AT_ONCE = 4
 
 /** @returns the request with its array, if the options ask for one. @throws CodedError */
@@ -56,7 +56,7 @@ export async function applyArrayOptions(
   return { ...request, array: { indices: [[1, machines.length]], atOnce, machines } }
 }
 
-/** Users of GNU parallel expect these placeholders to be replaced. A script may use braces for its own purposes. */
+/** Warns about GNU parallel placeholders that will not be replaced. Arguments with spaces are skipped, because braces are normal in inline scripts. */
 function placeholderWarning(kind: string, argv: readonly string[]): string | undefined {
   const words = argv.filter((word) => !/\s/.test(word))
   const [column] = /(?<!\$)\{\d+[./]*\}/.exec(words.join(' ')) ?? []

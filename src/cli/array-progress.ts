@@ -24,7 +24,7 @@ export class ArrayProgress extends ProgressLine {
     this.cli = cli
   }
 
-  /** Draws until `end`. It shows the sum of several arrays, and ignores other tasks. */
+  /** Redraws the bar until `end` is called. Several arrays share one bar, and tasks that are not arrays are ignored. */
   async follow(ids: readonly TaskId[]): Promise<void> {
     const { client, io, json } = this.cli
     if (json || !io.stderr.isTerminal) return

@@ -90,7 +90,7 @@ export async function main(
 }
 
 /**
- * `populi help schedule add` is `populi schedule add --help`, because commander's own command knows only one level. For an unknown
+ * `populi help schedule add` is `populi schedule add --help`, because commander's `help` command ignores nested subcommands. For an unknown
  * command the option is dropped, so that commander reports the mistake instead of printing the general help.
  */
 function withHelpOption(program: Command, argv: readonly string[]): readonly string[] {
@@ -137,7 +137,7 @@ export function buildProgram(
   return program
 }
 
-/** Scripts call `run` in loops, and declaring all commands would take a tenth of its time. `submit` is needed because errors of `run` name its options. */
+/** Scripts call `run` in loops, and declaring all commands would take a tenth of each call's time. `submit` is needed because usage errors of `run` suggest options of `submit`. */
 const FOR_RUN = [addRun, addSubmit]
 
 const callsRun = ([first, , third]: readonly string[]): boolean =>

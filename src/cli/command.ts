@@ -30,7 +30,7 @@ export class Cli {
   readonly deps: CliDeps
   readonly features: readonly CliFeature[]
   readonly taskOptions: readonly TaskOption[]
-  /** These four are set from the options before the action of the command starts. */
+  /** `json`, `dataDir`, `profile` and `isDataDirGiven` are set from the options before the command runs. */
   json = false
   dataDir = ''
   profile: string | undefined
@@ -66,7 +66,7 @@ export class Cli {
     return (await find?.(this, typed, ends)) ?? taskId(typed)
   }
 
-  /** The option that other commands need to find this node. */
+  /** The `--profile` or `--data-dir` arguments that a suggested command needs to reach this node. */
   get meshWords(): readonly string[] {
     if (this.profile !== undefined) return ['--profile', this.profile]
     return this.dataDir === dataDirectory(undefined, this.io) ? [] : ['--data-dir', this.dataDir]
@@ -169,6 +169,6 @@ export interface CliFeature extends SettingsOwner, TaskOptionsOwner {
   stopsWith?(cli: Cli, node: string): Promise<readonly { readonly message: string }[]>
   /** `populi up` and `populi lend on`: permissions that the node will need and lacks, as lines for people. */
   adviseOwner?(cli: Cli, lends: boolean): Promise<readonly string[]>
-  /** `populi expel`: what stops when these machines are expelled, as fields of `--json` and as text. */
+  /** `populi expel`: the work that stops when `nodes` are expelled, as fields of `--json` and as text. */
   endsWith?(cli: Cli, nodes: readonly string[]): Promise<{ readonly fields: object; readonly text: string }>
 }

@@ -15,7 +15,7 @@ import { printable } from './render/text.ts'
 const EXIT_USAGE = 2
 
 /**
- * Prints the error and returns the exit code. With `--json`, programs read the same on standard output.
+ * Prints the error and returns the exit code. With `--json`, the error is also printed as JSON on standard output.
  * @param called the command that failed, such as `populi run`.
  */
 export async function reportError(thrown: unknown, cli: Cli, called: string): Promise<number> {
@@ -48,7 +48,7 @@ function projectLine({ io, project }: Cli, { code, exitCode }: CodedError): stri
   return detailLine(io, 'project', project)
 }
 
-/** Without `--profile`, the command in a hint would act on another mesh. */
+/** Reminds the user to add `--profile`, without which the command in a hint would act on another mesh. */
 function profileLine({ io, profile }: Cli, { code, hint }: CodedError): string {
   if (profile === undefined || !hint.includes('`populi ')) return ''
   const others = code === 'store.absent' ? '; `populi profiles` lists the existing ones' : ''

@@ -8,12 +8,12 @@ import type { WindowSize } from '../node/control/index.ts'
 const STREAMS = ['stdin', 'stdout', 'stderr'] as const
 /** Resets the terminal modes that an interrupted program had no chance to restore. */
 const RESET_MODES = [
-  '\x1b[?47l', // the normal screen
-  '\x1b7\x1b[r\x1b8', // all lines scroll; this moves the cursor, so its place is kept
-  '\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?1004l', // no reports of the mouse and of the focus
-  '\x1b[?2004l', // no marks around pasted text
-  '\x1b[?1l\x1b>\x1b[>4m', // the usual codes for keys
-  '\x1b[m\x1b(B\x1b[?25h', // usual colours and letters, and a visible cursor
+  '\x1b[?47l', // leave the alternate screen
+  '\x1b7\x1b[r\x1b8', // reset the scroll region, saving and restoring the cursor position
+  '\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?1004l', // disable mouse and focus reporting
+  '\x1b[?2004l', // disable bracketed paste
+  '\x1b[?1l\x1b>\x1b[>4m', // reset the cursor key, keypad and modifier modes
+  '\x1b[m\x1b(B\x1b[?25h', // reset colours and the character set, and show the cursor
   '\r\n', // the next prompt has a line of its own
 ].join('')
 

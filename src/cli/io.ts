@@ -38,7 +38,7 @@ export interface CliIo {
   now(): number
   /** Resolves when `ms` have passed. */
   pause(ms: number): Promise<void>
-  /** Calls `handler` for each of these signals instead of ending the process. The returned function removes the handler. */
+  /** Calls `handler` for SIGINT, SIGTERM and SIGHUP instead of ending the process. The returned function removes the handler. */
   onInterrupt(handler: (signal: EndingSignal) => void): () => void
 }
 
@@ -137,7 +137,7 @@ export function streamSink(
   stream: Writable & { readonly isTTY?: boolean; readonly columns?: number },
   name: string,
 ): Sink {
-  // Each write reports its own failure. Without a handler, the event would end the process.
+  // Each write reports its own failure. An unhandled `error` event would end the process.
   stream.on('error', () => undefined)
   return {
     isTerminal: stream.isTTY === true,

@@ -9,7 +9,7 @@ const ABOUT_THIS_NODE =
 
 const COMMAND = /`populi\s((?:up|down|leave|init|join|status|store|service)\b[^`]*)`/g
 
-/** Code and exit code stay as they are, because scripts rely on them. */
+/** Changes only the texts of the error. The error code and exit code are kept, because scripts rely on them. */
 export async function withLocalAdvice(cli: Cli, error: CodedError): Promise<CodedError> {
   const { code, details } = error
   if (!ABOUT_THIS_NODE.test(code)) return error

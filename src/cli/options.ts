@@ -80,7 +80,6 @@ export const repeatableOption = <Value>(read: (text: string) => Value) =>
 export const numberOption = (flag: string, max: number, min = 0) =>
   createOptionParser(flag, integerKind(min, max))
 
-/** The reason for an order. */
 export const reasonOption = createOptionParser(
   '--reason',
   textKind(`1 to ${LIMITS.orderReasonCharsMax} characters`, LIMITS.orderReasonCharsMax),

@@ -71,7 +71,7 @@ interface TaskOptions {
   /** The hardware that the task needs, and how it waits for placement. */
   readonly demand?: Demand
   /**
-   * What happens when the chosen node cannot finish the task: `local` runs it on this node, `none` lets it fail, and
+   * Applies when the chosen node cannot finish the task: `local` runs the task on this node, `none` lets it fail, and
    * `wait` waits for that node. By default the task acts as with `none` if it has `on` or calls a function that is not
    * registered here, and as with `local` otherwise. Unless `local` or `none` is given, it may be bound to its node, and
    * then needs no lease authority.

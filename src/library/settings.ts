@@ -10,7 +10,7 @@ import * as core from '../node/index.ts'
 const noValuesOf = <Table extends Settings>(): {
   readonly [Name in keyof Table]?: ValuesOf<Table>[Name] | undefined
 } => ({})
-/** The compiler inlines an inferred type, so the library's declarations do not import the types of the features and their packages. */
+/** This constant exists only for its inferred type, which the compiler inlines. That way the library's declarations do not import the types of the features and their packages. */
 const NO_SETTINGS = noValuesOf<typeof SETTINGS & FeatureSettings>()
 
 /**

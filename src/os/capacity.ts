@@ -10,7 +10,7 @@ function limits(): OwnCgroupLimits {
   return known
 }
 
-/** Whole cores, and at least one. A cpuset shows in the affinity, which `availableParallelism` reads. */
+/** Whole cores, and at least one. A cpuset limit is included, because `availableParallelism` reads the CPU affinity. */
 export const usableCores = (): number =>
   Math.max(1, Math.min(availableParallelism(), Math.floor(limits().cores)))
 

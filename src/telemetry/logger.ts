@@ -29,7 +29,7 @@ export function createLogger({ level, base, destination }: LoggerInit): Logger {
   return destination === undefined ? logToStandardError(options) : wrapPino(pino(options, destination))
 }
 
-/** One for the whole process, because several nodes may run in it. */
+/** Shared by all loggers, because several nodes may run in one process. */
 let standardError: LogOutput | undefined
 
 function logToStandardError(options: LoggerOptions): Logger {

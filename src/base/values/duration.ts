@@ -18,7 +18,7 @@ interface DurationBounds {
   readonly maxMs: number
   /** Accept a number without a unit as milliseconds. */
   readonly takesMs?: boolean
-  /** False where `01:00:00` is a time of day. */
+  /** Accept `01:00:00` as one hour. Set to false for options that also accept a time of day. */
   readonly takesClock?: boolean
 }
 

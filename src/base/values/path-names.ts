@@ -25,7 +25,7 @@ export const pathVariable = (name: string): string =>
 /** As in `@photos`, `@photos/2026`, `--from=@photos` and Docker's `@photos:/data`. */
 const REFERENCE = /^([\w.-]+=)?@([\w-]+)(?=$|[/:])/
 
-/** The name that an argument would refer to, if its task had asked for that path. */
+/** Extracts `photos` from an argument such as `@photos/2026`, whether or not the task has declared the path. */
 export const pathNameIn = (word: string): string | undefined => REFERENCE.exec(word)?.[2]
 
 export function expandNamedPath(word: string, paths: ReadonlyMap<string, string>): string {

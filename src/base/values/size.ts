@@ -12,7 +12,7 @@ interface SizeBounds {
   readonly max?: number
   /** The unit of the result in bytes: 1 or `MiB`. The result is rounded up. */
   readonly unitBytes: number
-  /** Accept a number without a unit. This is the name of its unit, such as `bytes`. */
+  /** If set, a bare number is accepted. The value names the implied unit in errors, such as `bytes`. */
   readonly takes?: string
 }
 

@@ -108,7 +108,7 @@ export function describeAcceptedValues({ accepts }: ValueKind<unknown>, { why }:
   return why === undefined ? accepts : `${accepts} (${why})`
 }
 
-/** This much of a value is enough to recognise it. */
+/** Errors truncate a value to this length, which is enough to recognise the value. */
 const SHOWN_CHARS_MAX = 200
 
 export function formatValueForError(given: unknown): string {

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
 import { choiceOption } from '../options.ts'
 
-/** The scripts know no command, so they stay valid after an update. None of them evaluates what `__complete` prints. */
+/** The scripts get all candidates from `populi __complete`, so they stay valid after an update. They never evaluate a candidate as shell code. */
 export const COMPLETION_SCRIPTS = {
   bash: `_populi() {
   local lines

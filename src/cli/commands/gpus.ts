@@ -60,7 +60,7 @@ async function writeCapture(cli: Cli, file: string): Promise<void> {
   )
 }
 
-/** Until Ctrl-C ends the program. */
+/** Redraws the GPUs of this node until Ctrl-C ends the program. */
 async function watchOwn(cli: Cli): Promise<never> {
   for (;;) {
     const own = (await cli.client.gpus()).filter(({ self }) => self)

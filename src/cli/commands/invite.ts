@@ -95,7 +95,7 @@ function reach(urls: readonly string[]): string {
   return `Other machines cannot reach ${shown}: run \`populi up --on INTERFACE\` first, then make a new invite.`
 }
 
-/** A machine that joins from outside needs an overlay on which this node listens. */
+/** Suggests listening on each unused overlay network, which a machine outside the LAN would need in order to join. */
 function unusedOverlays(cli: Cli, urls: readonly string[]): string {
   const hosts = urls.map((url) => new URL(url).hostname.replace(/^\[|\]$/g, ''))
   return cli.io

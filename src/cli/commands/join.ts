@@ -61,11 +61,11 @@ export function addJoin(cli: Cli, program: Command): void {
 async function join(cli: Cli, options: JoinOptions, given: string): Promise<void> {
   const { nodeId, at, on, lend, service, waitReady } = options
   const { dataDir, deps } = cli
-  // This is checked before the invite is used up.
+  // Check that a service can be installed before the single-use invite is consumed.
   const blocker = service && deps.service.blocker()
   if (blocker) throw blocker
   const invite = await resolveInviteOrWords(cli, given === '-' ? await readInvite(cli.io) : given, { at })
-  // As with `populi up`: beyond loopback, the legacy HTTP routes would need a secret.
+  // `--on` disables the legacy HTTP routes, as in `populi up`, because they need a secret on non-loopback addresses.
   const settings = { ...(on && { peerOn: on.join(), facadeLegacy: false }), ...(lend && { lend }) }
   const joined = await deps.join({
     dataDir,

@@ -65,7 +65,7 @@ const DISKS: Readonly<Record<NonNullable<NodeView['disk']>, string>> = {
 }
 
 interface NodeColumn extends Column<Row> {
-  /** The column is shown with `--wide`, and otherwise only if this holds for a machine. */
+  /** Without `--wide`, the column is shown only if `isNeeded` is true for at least one machine. */
   readonly isNeeded?: (node: Row) => boolean
 }
 

@@ -31,7 +31,7 @@ import { printable, printableLines } from '../render/text.ts'
 
 type StateEvent = Extract<RunEvent, { type: 'state' }>
 
-/** The exit code of errors that say that the node is gone. */
+/** The exit code of errors such as `node.not_running`, which mean that the node is unavailable. */
 const EXIT_UNAVAILABLE = 5
 
 /** These states usually last milliseconds, so they are printed only when their reason is unusual. */
@@ -97,7 +97,7 @@ export class RunSession {
         toCodedError(thrown).exitCode === EXIT_UNAVAILABLE
       )
         throw new CodedError('task.array_goes_on', { taskId: this.task }, { cause: thrown })
-      // A closed terminal accepts no output, and this error can arrive before the signal has its effect.
+      // When the terminal is closed, a write can fail with `output.closed` before the signal handler has aborted the call.
       const isLeaving = this.leave.signal.aborted || toCodedError(thrown).code === 'output.closed'
       if (this.interruptedBy === undefined || !isLeaving) throw thrown
       return this.exitCode
@@ -130,7 +130,7 @@ export class RunSession {
       this.leave.abort()
       return
     }
-    // A command with a terminal gets Ctrl-C as a key, and a shell in it would ignore the signal.
+    // A command with a terminal gets Ctrl-C as a key, and an interactive shell would ignore SIGINT.
     const interrupt = signal === 'SIGINT' && this.options.terminal === undefined
     const how =
       interrupt && this.isRunning
@@ -143,7 +143,7 @@ export class RunSession {
   }
 
   private cancelFailed(error: CodedError): void {
-    // The task ended by itself just before, and its result will arrive.
+    // The task ended just before the cancel request, and its result will arrive.
     if (error.code === 'task.ended') return
     this.remark(printable(error.message), 'red', error.code === 'task.cancel_pending')
     this.leave.abort()

@@ -94,7 +94,7 @@ function addRemove(cli: Cli, service: Command): void {
 }
 
 /**
- * An account has one service, so nobody has to name its folder.
+ * An account has at most one service, so `--data-dir` is optional. If given, it must match the service's data directory.
  * @throws CodedError `service.absent`, `service.other_folder`
  */
 async function ownService(cli: Cli): Promise<ServiceView> {
@@ -161,7 +161,7 @@ export function bootAdvice({ io }: Cli, { startsAtBoot }: ServiceView): string {
 const POLL_EVERY_MS = 1000
 
 /**
- * Gives the node in `dataDir` no new tasks, waits for those that would end with it, and then calls `work`. Afterwards
+ * Puts the node in `dataDir` in maintenance, waits for the tasks that a restart would end, and then calls `work`. Afterwards
  * the node gets tasks again, unless it was in maintenance before.
  * @returns `undefined` after Ctrl-C: `work` was not called.
  */
@@ -205,7 +205,7 @@ const sayHeld = (cli: Cli, node: string): Promise<void> =>
     `${node} stays in maintenance. When it runs again, \`populi admin maintenance ${node} --off\` gives it tasks.\n`,
   )
 
-/** Waits for the `populi run` tasks submitted on this node, because they end with it wherever they run. */
+/** Waits for the `populi run` tasks submitted on this node, because stopping the node ends them, even on other machines. */
 async function untilAttachedTasksEnd(cli: Cli, dataDir: string): Promise<undefined> {
   for (let said = 0; ; ) {
     const tasks = await cli.deps.connect(dataDir, CORE_CALLS).tasks()

@@ -52,7 +52,7 @@ export function addShell(cli: Cli, program: Command): void {
   addTaskFlags(cli, command, 'shell')
 }
 
-/** Explains two surprises: a shell is silent while it waits for its machine or GPU, and sees no GPU unless it requests one. */
+/** Tells the user if the shell has to wait for its machine or GPU, and if the shell will see no GPU because none was requested. */
 async function printHints(cli: Cli, { on, demand }: RunRequest): Promise<void> {
   const request = { argv: LOGIN_SHELL, env: {}, on, demand, cwd: undefined, timeoutMs: undefined }
   // Errors are ignored here, because starting the shell reports them.

@@ -144,7 +144,7 @@ async function up(cli: Cli, flags: ConfigFlags, onReady?: () => Promise<void>): 
     const ended = announce(cli, node.ready)
       .then(onReady)
       .then(() => node.stopped)
-    // This rejects if the node stops because of an error, or if the announcement cannot be printed.
+    // `ended` rejects if the node stops because of an error, or if the announcement cannot be printed.
     const cause = await Promise.race([ended, interrupts.first]).catch((thrown: unknown) => ({ thrown }))
     if (cause === undefined) return
     const stopped = await Promise.race([node.stop(), interrupts.second])

@@ -21,7 +21,7 @@ const machines: CompletionSource = async (clientOf) =>
 
 const profiles: CompletionSource = async (_, io) => profilesOf(io).map(({ profile }) => profile)
 
-/** The values that a command has declared, else the choices of the parser, else those that the placeholder implies. */
+/** Completion values come from the command's `values`, or else from the parser's choices, or else from the placeholder, such as `<node>`. */
 function valuesOf(command: Command, taker: Argument | Option): CompletionSource {
   const key = taker instanceof Argument ? taker.name() : (taker.long ?? '')
   const declared = commandTexts.get(command)?.values?.[key]
@@ -122,7 +122,7 @@ export async function listCompletions({ io, deps }: Cli, program: Command, line:
         : source
     for (const candidate of (await unlessSlow(ask())) ?? []) {
       const [value, about] = typeof candidate === 'string' ? [candidate, ''] : candidate
-      // Bash inserts a candidate without quotes, so one with special characters would be executed with the line.
+      // Bash inserts a candidate without quotes, so candidates with shell metacharacters are dropped: they could run as code.
       if (value.startsWith(typed) && /^[\w@%+:,./-]+$/.test(value))
         lines.push(`${value}\t${cutText(printable(about), DESCRIPTION_WIDTH)}`)
     }

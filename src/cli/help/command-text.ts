@@ -35,7 +35,7 @@ export const completeTaskIds =
       .reverse()
 
 export interface CommandText {
-  /** Every command directly below `populi` has one. */
+  /** The heading in `populi --help`. Required for top-level commands. */
   readonly group?: keyof typeof HELP_GROUPS
   /** At most 65 characters, so that lists of commands fit into 80 columns. */
   readonly summary: string

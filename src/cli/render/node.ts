@@ -25,7 +25,7 @@ export function linkText(node: NodeView): string | undefined {
   return `${path}${rtt}${link.losesLong === true ? ', loses long messages: MTU?' : ''}`
 }
 
-/** `--json` and `populi events` show what the problem is. */
+/** Tables only flag a link problem. `--json` and `populi events` have the details. */
 export const hasLinkProblem = ({ link }: NodeView): boolean =>
   link?.fault !== undefined || link?.downgradedFrom !== undefined || link?.losesLong === true
 

@@ -28,9 +28,9 @@ export function plistText({ label, user, home, program, dataDir, searchPath }: D
     // launchd does not restart the node after a clean exit, so `populi down` needs no password.
     KeepAlive: { SuccessfulExit: false },
     ExitTimeOut: STOP_TIMEOUT_S,
-    // Otherwise macOS throttles the node's CPU and disk use, which delays heartbeats.
+    // With the default process type, macOS throttles the node's CPU and disk use, which delays heartbeats.
     ProcessType: 'Interactive',
-    // Otherwise reading a file that iCloud has evicted fails with EDEADLK.
+    // Without this key, reading a file that iCloud has evicted fails with EDEADLK.
     MaterializeDatalessFiles: true,
     StandardErrorPath: nodeLogPath(dataDir),
   }

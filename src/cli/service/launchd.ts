@@ -133,7 +133,7 @@ export class LaunchdService implements ServiceManager {
     throw new CodedError('service.not_started', { reason, next, log })
   }
 
-  /** Waits until the job is gone: `bootout` returns while the node is still stopping, when the job cannot be reloaded yet. */
+  /** Waits until the job is gone: `bootout` returns while the node is still stopping, and the job cannot be reloaded until the node has exited. */
   private async unload(): Promise<void> {
     if ((await this.job()) === undefined) return
     await this.sudo('launchctl', 'bootout', this.target).catch((thrown: unknown) => {

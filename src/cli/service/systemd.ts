@@ -100,7 +100,7 @@ export class SystemdService implements ServiceManager {
     await this.systemctl('disable', '--now', UNIT)
     await rm(this.unitPath, { force: true })
     await this.systemctl('daemon-reload')
-    // Otherwise systemd keeps listing a failed unit. Errors are ignored, because there may be nothing to reset.
+    // Without `reset-failed`, systemd keeps listing a failed unit. Errors are ignored, because there may be nothing to reset.
     await this.host.call(this.command('reset-failed', UNIT))
   }
 
@@ -159,7 +159,7 @@ export class SystemdService implements ServiceManager {
     return (await this.host.call(argv)).stdout.trim() === 'Linger=yes'
   }
 
-  /** Some systems do not let ordinary accounts make the namespaces that hide files. */
+  /** Probes whether file system isolation works, because some systems forbid unprivileged user namespaces. */
   private async possibleHardening(): Promise<UnitSpec['hardening']> {
     const properties = ['--property=PrivateUsers=yes', '--property=ProtectSystem=strict']
     const probe = ['systemd-run', ...this.scope, '--wait', '--quiet', ...properties, 'true']

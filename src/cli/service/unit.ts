@@ -24,7 +24,7 @@ const STOP_EXTRA_S = 60
 
 /**
  * A process that hangs in a driver keeps the unit's cgroup alive, and systemd cannot restart the node in a cgroup with controllers
- * enabled for its children (ADR 0068). This script disables them. It runs in the subgroup `.control` only if the unit uses delegation.
+ * enabled for its children (ADR 0068). This script disables the controllers. The script runs in the subgroup `.control` only if the unit uses delegation.
  */
 const DISABLE_CONTROLLERS = [
   "file=/sys/fs/cgroup$(sed -n 's|^0::||; s|/[.]control$|/cgroup.subtree_control|p' /proc/self/cgroup | tail -n 1)",

@@ -9,7 +9,7 @@ import type { ServiceView } from '../service/service-manager.ts'
 import { formatNodeUpMessage, formatPopuliCommand, sayOwnerAdvice } from './introduction.ts'
 import { findMembership } from './membership.ts'
 
-/** Flags that messages recommend as permanent settings. All other flags apply to one run, which the service does not support. */
+/** Flags that are saved to `populi.toml`, because hints recommend them as permanent settings. All other flags apply to one run, which the service does not support. */
 const LASTING_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddresses', 'hasGroups', 'fleetRole'])
 
 /** A script that reads or redirects the output expects the node in the foreground. */
@@ -60,7 +60,7 @@ const keptText = ({ dataDir }: Cli, keys: readonly string[]): string =>
   `${dataDir}/populi.toml keeps ${joinWithAnd(keys)} for the service.\n`
 
 async function findOwnService({ deps, dataDir }: Cli): Promise<ServiceView | undefined> {
-  // A container or another machine can share the home folder, and with it the unit.
+  // Ignore the unit file where no service can run: it may belong to another machine or container that shares the home folder.
   const view = deps.service.blocker() === undefined ? await deps.service.status() : undefined
   return view?.dataDir === dataDir ? view : undefined
 }

@@ -17,7 +17,7 @@ export interface UserPrompter {
 /** Gets the invite for three words from the machine that shows them. @throws CodedError `enrol.*`, `input.invalid` */
 export type InviteForWords = (words: string) => Promise<string>
 
-/** The answers that are known without asking. */
+/** Facts about the machine and the given flags, which determine the questions and their defaults. */
 interface Known {
   readonly forWords: InviteForWords
   readonly interfaces: readonly ProposedInterface[]

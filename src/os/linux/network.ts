@@ -6,7 +6,7 @@ import { listKernelFolder, readKernelFile } from './kernel-files.ts'
 
 /**
  * `overlay`: WireGuard, Tailscale, ZeroTier or another tunnel. `containers`: a bridge for containers or virtual machines
- * of this host, which has the same addresses on every host. `other`: neither these nor hardware.
+ * of this host, which has the same addresses on every host. `other`: any other virtual interface.
  */
 export type InterfaceKind = 'hardware' | 'overlay' | 'containers' | 'other'
 

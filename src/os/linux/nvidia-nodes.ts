@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { listKernelFolder, readKernelFile } from './kernel-files.ts'
 
-/** Every CUDA program opens these. WSL has only the last one, for all GPUs. */
+/** Every CUDA program opens these devices. WSL has only `dxg`, which serves all GPUs. */
 const SHARED = ['nvidiactl', 'nvidia-uvm', 'nvidia-uvm-tools', 'dxg']
 
 interface NvidiaNodes {

@@ -9,7 +9,7 @@ const ACCESS_MODE = 0o3
 /** Keyed by path. */
 export type OpenFiles = ReadonlyMap<string, 'writes' | 'appends'>
 
-/** Covers only this account's processes, and only on Linux. Otherwise callers must rely on the modification time. */
+/** Covers only this account's processes, and only on Linux. To detect other writers, callers must rely on the modification time. */
 export function filesOpenForWriting(folder: string): OpenFiles {
   const real = realpathSync(folder)
   const open = new Map<string, 'writes' | 'appends'>()
@@ -33,6 +33,6 @@ export function filesOpenForWriting(folder: string): OpenFiles {
 export const isOpenFileInFolder = (file: number, folder: string): boolean =>
   process.platform !== 'linux' || readlinkSync(`/proc/self/fd/${file}`).startsWith(`${realpathSync(folder)}/`)
 
-/** A path that leads to an open file, whatever happens to its name. Only Linux has one. */
+/** A path to an open file that stays valid if the file is renamed or deleted. `undefined` outside Linux. */
 export const pathOfOpenFile = (file: number): string | undefined =>
   process.platform === 'linux' ? `/proc/self/fd/${file}` : undefined

@@ -62,7 +62,7 @@ function groupFolders(controller: string, root: string): readonly string[] {
   )
   return [...mounts].flatMap(([, top = '', place = '', type, options = '']) => {
     const isOwn = legacy === undefined ? type === 'cgroup2' : options.split(',').includes(controller)
-    // A container without a cgroup namespace has its own group mounted as the top.
+    // A container without a cgroup namespace has its own cgroup as the root of the mount.
     const names = relative(unescaped(top), group).split('/').filter(Boolean)
     if (!isOwn || names.includes('..')) return []
     return ['', ...names].map((_, depth) => join(root, unescaped(place), ...names.slice(0, depth)))

@@ -1,4 +1,4 @@
-/** Which program a process belongs to, for a process that the GPU driver lists. */
+/** Reads the ancestors, sockets and namespaces of a process, to identify the program behind a pid that the GPU driver lists. */
 
 import { readFileSync, readlinkSync } from 'node:fs'
 import { tryOrUndefined } from '../../base/index.ts'
@@ -7,7 +7,7 @@ import { readProcess, readStatus } from './processes.ts'
 
 interface Ancestor {
   readonly pid: number
-  /** The kernel keeps 15 characters. */
+  /** The program name, which the kernel truncates to 15 characters. */
   readonly name: string
 }
 
@@ -22,7 +22,7 @@ export function ancestryOf(pid: number): readonly Ancestor[] {
   return found
 }
 
-/** False also for a process of another account. */
+/** Always false for a process of another account, whose descriptors cannot be read. */
 export function hasSocket(pid: number, inode: string): boolean {
   const files = listKernelFolder(`/proc/${pid}/fd`)
   return files.some(

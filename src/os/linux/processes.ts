@@ -39,7 +39,7 @@ export function assertSupportedSystem(): void {
  *
  * @param since pids of processes that were started a moment ago. Only these and the processes started after one of them
  *   are listed.
- *   Linux assigns rising pids and wraps around at the highest, so these are the numbers from there to the last one assigned.
+ *   Linux assigns rising pids and wraps around at the highest, so the range runs from each given pid to the last pid assigned.
  *   The caller has to make sure that the pids have not wrapped around completely in between.
  */
 export function listProcesses(since?: readonly number[]): ProcessInfo[] {

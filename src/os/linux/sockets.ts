@@ -140,7 +140,7 @@ export async function describeSocketHolder(inode: string | undefined): Promise<s
   return `${name === 'MainThread' ? 'node' : name} (pid ${pid})`
 }
 
-/** X servers and D-Bus accept every process of an account, and then run programs or type keys for it. */
+/** X servers and D-Bus accept every process of an account, and let the process start programs or inject keystrokes. */
 const DESKTOP_SOCKET = / (@\S*(?:\.X11-unix\/|dbus-)\S*)$/m
 
 /** An abstract socket of a desktop. Such a socket has no file, so every process in the network namespace reaches it. */

@@ -11,7 +11,7 @@ export function refuseOnMacos(command: string): void {
 
 /**
  * Returns a function that gives the latest output of a program, or an empty text if it failed. Only the first call waits for the
- * program. Later calls renew an old output in the background, because the node's event loop must not stand still.
+ * program. Later calls refresh stale output in the background, because the node's event loop must not block.
  */
 export function cacheProgramOutput(program: string, args: readonly string[]): () => string {
   let latest: string | undefined

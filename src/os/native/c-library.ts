@@ -3,7 +3,7 @@
  * `prctl`, `ioctl` and those that open a terminal.
  *
  * Node starts a process by `fork`, which copies the page tables of the whole guardian. For a short command such as
- * `true` that costs three times as much as the command itself. `posix_spawn` borrows the memory until the program is
+ * `true` that costs three times as much as the command itself. `posix_spawn` shares the parent's memory until the program is
  * loaded instead. The constants are those of spawn.h, fcntl.h and wait.h on Linux; glibc and musl use the same numbers.
  */
 import { getSystemErrorName } from 'node:util'
@@ -174,7 +174,7 @@ export class CLibrary {
     const pid = new Int32Array(1)
     succeed(init(actions))
     try {
-      // A descriptor number above all that `dup` uses. The first terminal that a session leader opens becomes its controlling terminal.
+      // The terminal is opened as `spare`, above every descriptor that `dup` uses. The first terminal that a session leader opens becomes its controlling terminal.
       const spare = Math.max(stdio.length, ...stdio.map((source = 0) => source + 1))
       if (terminal !== undefined) succeed(open(actions, spare, terminal, O_RDWR, 0))
       for (const [target, source = spare] of stdio.entries()) succeed(dup(actions, source, target))

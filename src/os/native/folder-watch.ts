@@ -1,5 +1,5 @@
 /**
- * Names what has changed in some folders, with inotify(7). `fs.watch` cannot do this: it reports neither a write through `mmap` nor
+ * Reports the changed paths in a set of folders, with inotify(7). `fs.watch` cannot do this: it reports neither a write through `mmap` nor
  * an overflow of the kernel's queue, and cannot be asked for all events so far.
  */
 import { closeSync, constants, readFileSync, readSync } from 'node:fs'
@@ -64,7 +64,7 @@ export class FolderWatch {
   }
 
   /**
-   * The watch of a folder misses a write through a hard link elsewhere, so files need their own.
+   * The watch of a folder misses a write through a hard link elsewhere, so each file needs its own watch.
    * @returns false if too few watches are left.
    */
   addFiles(paths: readonly string[]): boolean {

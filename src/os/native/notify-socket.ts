@@ -41,7 +41,7 @@ export class NotifySocket {
   }
 }
 
-/** `struct sockaddr_un`. An abstract name begins with a zero byte, and every byte of it counts. */
+/** `struct sockaddr_un`. An abstract name begins with a zero byte, and has no terminating zero, which would become part of the name. */
 function socketAddress(path: string): Buffer {
   const family = Buffer.alloc(FAMILY_BYTES)
   new Uint16Array(family.buffer, family.byteOffset, 1)[0] = AF_UNIX
