@@ -7,6 +7,7 @@ import { ALL } from '../../node/roles/index.ts'
 import { wakeCheckSchema } from '../wake/spec.ts'
 
 const short = text.max(LIMITS.addressBytesMax)
+const boundedList = <Item extends z.ZodType>(item: Item, max: number) => z.array(item).max(max).readonly()
 
 /** See `net/try-address.ts`. */
 const addressTrial = z.object({
@@ -32,7 +33,7 @@ export type AddressTrialView = z.infer<typeof addressTrial>
 const firewall = z.object({
   kind: z.enum(['ufw', 'firewalld', 'nft']),
   /** The chains of nftables that can drop incoming packets, such as `inet filter input`, as far as this account may see them. */
-  chains: z.array(short).max(LIMITS.firewallChainsMax).readonly(),
+  chains: boundedList(short, LIMITS.firewallChainsMax),
   /** Traffic passes the Hyper-V firewall of Windows first. Not a `kind`, because version 0.2 rejects unknown kinds. */
   isWsl: optional(z.boolean()),
 })
@@ -44,11 +45,11 @@ export type TailscaleOptions = z.infer<typeof tailscaleOptions>
 
 /** The answer of a node that was asked to call back. It fits into one short packet, because long ones may get lost. */
 export const callBackSchema = z.object({
-  trials: z.array(addressTrial).max(LIMITS.addressesMax).readonly(),
+  trials: boundedList(addressTrial, LIMITS.addressesMax),
   firewall: optional(firewall),
   tailscale: optional(tailscaleOptions),
   /** The MAC addresses of the node's machine. Only sent between nodes. */
-  macs: optional(z.array(short).max(LIMITS.interfacesMax).readonly()),
+  macs: optional(boundedList(short, LIMITS.interfacesMax)),
 })
 export type CallBackView = z.infer<typeof callBackSchema>
 
@@ -58,17 +59,9 @@ const tailscale = z.object({
   keyExpiresUnixMs: optional(number),
   options: optional(tailscaleOptions),
   /** Tailscale has no direct path to these addresses, and sends everything through its own relay. */
-  relayed: z
-    .array(z.object({ host: short, relay: short }))
-    .max(LIMITS.rosterMax)
-    .readonly(),
+  relayed: boundedList(z.object({ host: short, relay: short }), LIMITS.rosterMax),
   /** The machines through which Tailscale reaches other networks. */
-  routers: optional(
-    z
-      .array(z.object({ network: short, name: short }))
-      .max(LIMITS.rosterMax)
-      .readonly(),
-  ),
+  routers: optional(boundedList(z.object({ network: short, name: short }), LIMITS.rosterMax)),
 })
 export type TailscaleView = z.infer<typeof tailscale>
 

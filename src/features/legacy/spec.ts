@@ -2,18 +2,14 @@
 
 import { z } from 'zod'
 import { LIMITS, type UnixMs } from '../../base/index.ts'
-import { call, text } from '../../node/control/index.ts'
+import { call, count, text } from '../../node/control/index.ts'
 import { ADMIN } from '../../node/roles/index.ts'
 
 const absent = z
   .string()
   .nullish()
   .transform((value) => value ?? undefined)
-const unixMs = z
-  .number()
-  .int()
-  .nonnegative()
-  .transform((value) => value as UnixMs)
+const unixMs = count.transform((value) => value as UnixMs)
 
 /** The hub's record of a node. A node that the mesh does not know yet joins with it. */
 const record = z.looseObject({ id: text })

@@ -120,8 +120,7 @@ async function queryOf(
   const { mesh, since, on: node, members, before } = options
   await checkNodeSupportsOptions(cli, { '--mesh': mesh, '--members': members }, '0.3')
   const array = members === undefined ? undefined : await cli.client.task(await cli.task(members))
-  const { createdUnixMs, taskId } =
-    before === undefined ? NO_TASK : await cli.client.task(await cli.task(before))
+  const cursor = before === undefined ? undefined : await cli.client.task(await cli.task(before))
   return {
     node,
     text: words.join(' '),
@@ -130,11 +129,9 @@ async function queryOf(
     // List array members individually for JSON, whose consumers expect them, and for `--on`, because an array itself runs on no machine.
     members: (cli.json && mesh !== true) || node !== undefined ? 'all' : 'folded',
     sinceUnixMs: since === undefined ? undefined : unixMs(cli.io.now() - since),
-    before: taskId && { createdUnixMs, taskId },
+    before: cursor && { createdUnixMs: cursor.createdUnixMs, taskId: cursor.taskId },
   }
 }
-
-const NO_TASK = { createdUnixMs: undefined, taskId: undefined }
 
 /** Reads pages until it has `limit` tasks. */
 async function collect(cli: Cli, query: Omit<TaskQuery, 'limit'>, limit: number): Promise<TaskPage> {

@@ -6,7 +6,6 @@ import {
   type Clock,
   CodedError,
   describeFileError,
-  type ExecutionId,
   LIMITS,
   type Logger,
   type PeerId,
@@ -85,7 +84,8 @@ export class Artifacts {
       folder: join(init.dataDir, 'artifacts-out'),
       canReach: (peer) =>
         peer === init.identity.peerId || (node.canReach(peer) && node.features.knows(peer, 'artifacts')),
-      send: (to, execution, piece) => this.send(to, execution, piece),
+      send: async (to, execution, piece) =>
+        void (await node.rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)),
       lost: (submitter, execution) => this.lost(submitter, execution, 'net.peer_unreachable'),
     })
   }
@@ -140,10 +140,6 @@ export class Artifacts {
     const execution = executionIdOf({ ...attempt, taskId: id })
     const isAll = await rpc.request(peer, FETCH, execution, FETCH_MS_MAX).catch(() => false)
     return isAll ? undefined : `${nodeId} may have more artifacts, and sends them as soon as it can`
-  }
-
-  private async send(to: PeerId, execution: ExecutionId, piece: Piece): Promise<void> {
-    await this.node.rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)
   }
 
   /** Fencing: only the worker of the newest attempt changes the artifacts of a task. */

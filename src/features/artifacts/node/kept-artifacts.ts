@@ -1,7 +1,9 @@
 /** The artifacts of the tasks that were submitted on this node: a folder for each task, with one file for each artifact. */
-import { appendFile, mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+
+import { appendFile, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, describeFileError, LIMITS, type TaskId, unixMs } from '../../../base/index.ts'
+import { syncFolder } from '../../../node/identity/index.ts'
 import type { ArtifactsView, ArtifactView } from '../spec.ts'
 import type { Piece } from './piece.ts'
 
@@ -111,8 +113,7 @@ async function write(folder: string, kept: TaskArtifacts, piece: Piece): Promise
   await rename(arriving, join(folder, fileNameOf(name)))
   kept.files.set(name, await viewOf(folder, fileNameOf(name)))
   kept.bytes = total
-  const handle = await open(folder)
-  await handle.sync().finally(() => handle.close())
+  await syncFolder(folder)
 }
 
 function refusalOf({ name, size }: Piece, total: number, count: number): CodedError | undefined {

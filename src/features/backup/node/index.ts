@@ -10,12 +10,7 @@ const READ_TIMEOUT_MS = 10_000
 
 export const create = (host: Host): FeatureParts<typeof BACKUP_CALLS> => ({
   handlers: {
-    backup: async (_, report) =>
-      report({
-        type: 'output',
-        stream: 'stdout',
-        chunk: await copyOfMesh(host),
-      }),
+    backup: async (_, report) => report({ type: 'output', stream: 'stdout', chunk: await copyOfMesh(host) }),
   },
 })
 

@@ -15,11 +15,17 @@ import { ago, formatErrorSentences, joinWithAnd, printable } from '../../../cli/
 import type { StatusView } from '../../../node/control/index.ts'
 import { isWsl } from '../../../os/index.ts'
 import { sleepRuleAdvice } from '../polkit-rules.ts'
-import { DOCTOR_CALLS, type ExaminedMember } from '../spec.ts'
+import { DOCTOR_CALLS } from '../spec.ts'
 import { type DoctorFacts, type Finding, findingFromError } from './finding.ts'
 import { collectFindings } from './findings.ts'
 import { deniedFolderNotices } from './owner-advice.ts'
-import { findRefusedProbe, isRunning, mayBeOnOtherNetwork, relayOf } from './path-findings.ts'
+import {
+  findRefusedProbe,
+  isRunning,
+  isThisMachineLaptop,
+  mayBeOnOtherNetwork,
+  relayOf,
+} from './path-findings.ts'
 import { checkWslMachine, wslNotices } from './wsl-findings.ts'
 
 const LEADER_POLLS = 10
@@ -166,16 +172,14 @@ function renderDiagnosis({ display: { paint } }: Cli, { findings, checked, notes
   ].join('')
 }
 
-const namesOf = (members: readonly ExaminedMember[]): string => joinWithAnd(members.map(({ node }) => node))
-
 /** Lists what was checked, so that "nothing is wrong" means something. */
 function checkedText({ examined, about, status }: DoctorFacts): readonly string[] {
-  const both = examined.members.filter(({ back }) => back !== undefined)
+  const both = examined.members.filter(({ back }) => back !== undefined).map(({ node }) => node)
   const close = examined.members.some(({ machine }) => machine !== undefined)
   return [
     ...(both.length === 0
       ? []
-      : [`the connections with ${namesOf(both)} in both directions, with short and long messages`]),
+      : [`the connections with ${joinWithAnd(both)} in both directions, with short and long messages`]),
     'clocks, versions and votes',
     'orders, GPUs and schedules of the mesh',
     `disk, ${examined.machine.tailscale === undefined ? '' : 'Tailscale, '}rules and service of ${status.nodeId}`,
@@ -207,33 +211,34 @@ function relayNotices(facts: DoctorFacts, findings: readonly Finding[]): readonl
   )
 }
 
-function permissionNotices({ examined, status }: DoctorFacts): readonly string[] {
-  return [{ node: status.nodeId, machine: examined.machine }, ...examined.members].flatMap(
-    ({ node, machine }) => {
-      if (machine === undefined) return []
-      const { sleepLockNeedsLoginOf: user, dataDir } = machine
-      const sleep = user === undefined ? [] : [`Warning: on ${node}, ${sleepRuleAdvice(user, dataDir)}`]
-      return [...sleep, ...deniedFolderNotices(node, machine)]
-    },
-  )
+const listMachines = ({ examined, status }: DoctorFacts) => [
+  { node: status.nodeId, machine: examined.machine },
+  ...examined.members,
+]
+
+function permissionNotices(facts: DoctorFacts): readonly string[] {
+  return listMachines(facts).flatMap(({ node, machine }) => {
+    if (machine === undefined) return []
+    const { sleepLockNeedsLoginOf: user, dataDir } = machine
+    const sleep = user === undefined ? [] : [`Warning: on ${node}, ${sleepRuleAdvice(user, dataDir)}`]
+    return [...sleep, ...deniedFolderNotices(node, machine)]
+  })
 }
 
 /** Reports each network card's wake-on-LAN state. A disabled card is also a finding, unless another card can wake the machine. */
-function wakeNotices({ examined, status }: DoctorFacts): readonly string[] {
-  return [{ node: status.nodeId, machine: examined.machine }, ...examined.members].flatMap(
-    ({ node, machine }) =>
-      (machine?.wake?.cards ?? []).map(({ name, state }) => {
-        if (state === 'wireless')
-          return `${name} of ${node} is a Wi-Fi card, and few of those wake a machine.`
-        if (state !== 'unknown') return `Wake-on-LAN is ${state} for ${name} of ${node}.`
-        return `Whether wake-on-LAN is on for ${name} of ${node} is unknown: there, \`sudo ethtool ${name}\` must show \`Wake-on: g\`.`
-      }),
+function wakeNotices(facts: DoctorFacts): readonly string[] {
+  return listMachines(facts).flatMap(({ node, machine }) =>
+    (machine?.wake?.cards ?? []).map(({ name, state }) => {
+      if (state === 'wireless') return `${name} of ${node} is a Wi-Fi card, and few of those wake a machine.`
+      if (state !== 'unknown') return `Wake-on-LAN is ${state} for ${name} of ${node}.`
+      return `Whether wake-on-LAN is on for ${name} of ${node} is unknown: there, \`sudo ethtool ${name}\` must show \`Wake-on: g\`.`
+    }),
   )
 }
 
 function uncheckedText(facts: DoctorFacts, findings: readonly Finding[]): readonly string[] {
   const { examined, nodes } = facts
-  const isTravelling = nodes.some(({ self, isLaptop }) => self && isLaptop)
+  const isTravelling = isThisMachineLaptop(facts)
   return examined.members.flatMap((member) => {
     const { node, isTooOld } = member
     const view = nodes.find(({ nodeId }) => nodeId === node)

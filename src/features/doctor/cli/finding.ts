@@ -41,7 +41,9 @@ export interface Finding {
 export const finding = (node: string, code: ErrorCode, details: ErrorDetails = {}): Finding =>
   findingFromError(node, new CodedError(code, details))
 
-export const findingFromError = (
-  node: string,
-  { code, message, hint }: { readonly code: string; readonly message: string; readonly hint: string },
-): Finding => ({ code, node, message, hint })
+export const findingFromError = (node: string, { code, message, hint }: Omit<Finding, 'node'>): Finding => ({
+  code,
+  node,
+  message,
+  hint,
+})

@@ -82,13 +82,10 @@ function machineFindings(
   const withheld = nodes.find(({ nodeId }) => nodeId === node)?.gpusWithheld ?? []
   // A node of a newer version may have reasons that are unknown here, and `populi nodes` shows them.
   const reasons = [...new Set(withheld.map(({ reason }) => reason))].filter(isReason)
-  const days = Math.floor(((tailscale?.keyExpiresUnixMs ?? Number.POSITIVE_INFINITY) - nowUnixMs) / DAY_MS)
+  const days = daysBetween(nowUnixMs, tailscale?.keyExpiresUnixMs)
   return [
     ...(isDiskFull ? [finding(node, 'store.full', { path: dataDir })] : []),
-    ...reasons.map((code) => {
-      const { sentence: message, hint } = REASONS[code]
-      return findingFromError(node, { code, message, hint })
-    }),
+    ...reasons.map((code) => ({ code, node, message: REASONS[code].sentence, hint: REASONS[code].hint })),
     ...(tailscale?.state === undefined ? [] : [stoppedTailscale(node, tailscale.state, days)]),
     ...(days < KEY_NOTICE_DAYS && tailscale?.state === undefined
       ? [finding(node, 'tailscale.key_expires', { node, days: Math.max(0, days) })]
@@ -103,11 +100,14 @@ function machineFindings(
 /** Reports the expiring Tailscale keys of other machines, because nobody may be checking an unattended machine. */
 function memberKeyFindings({ examined, nowUnixMs }: DoctorFacts): readonly Finding[] {
   return examined.members.flatMap(({ node, tailnet, machine }) => {
-    const days = Math.floor(((tailnet?.keyExpiresUnixMs ?? Number.POSITIVE_INFINITY) - nowUnixMs) / DAY_MS)
+    const days = daysBetween(nowUnixMs, tailnet?.keyExpiresUnixMs)
     if (days >= KEY_NOTICE_DAYS || machine?.tailscale !== undefined) return []
     return [finding(node, days < 0 ? 'tailscale.key_expired' : 'tailscale.key_expires', { node, days })]
   })
 }
+
+const daysBetween = (fromUnixMs: number, toUnixMs = Number.POSITIVE_INFINITY): number =>
+  Math.floor((toUnixMs - fromUnixMs) / DAY_MS)
 
 const stoppedTailscale = (node: string, state: string, days: number): Finding =>
   finding(node, state === 'NeedsLogin' && days < 0 ? 'tailscale.key_expired' : 'tailscale.down', {

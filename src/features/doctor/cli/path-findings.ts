@@ -47,9 +47,8 @@ const trialsOf = ({ member }: MachinePair): readonly AddressTrialView[] => [
 /** One finding per interface, because all machines behind an interface share the cause. */
 function longMessagesLost(pairs: readonly MachinePair[]): readonly Finding[] {
   const lossy = pairs.filter((pair) => trialsOf(pair).some(isLossy))
-  const names = new Set(lossy.map((pair) => interfaceOf(pair)?.name ?? ''))
-  return [...names].flatMap((name) => {
-    const behind = lossy.filter((pair) => (interfaceOf(pair)?.name ?? '') === name)
+  const byInterface = Map.groupBy(lossy, (pair) => interfaceOf(pair)?.name ?? '')
+  return [...byInterface.values()].flatMap((behind) => {
     const [first] = behind
     const via = first && interfaceOf(first)
     if (first === undefined || via === undefined) return []
@@ -107,11 +106,12 @@ export const mayBeOnOtherNetwork = (
   facts: DoctorFacts,
   { view, member }: Pick<MachinePair, 'view' | 'member'>,
 ): boolean =>
-  (travels(facts) || view.isLaptop === true) &&
-  member.back === undefined &&
-  !member.isTooOld &&
-  !member.there.some(({ outcome }) => outcome === 'works') &&
+  (isThisMachineLaptop(facts) || view.isLaptop === true) &&
+  isUnresponsive(member) &&
   !blockedAmong(member.there).some(({ isTailscale }) => isTailscale)
+
+const isUnresponsive = ({ back, isTooOld, there }: MachinePair['member']): boolean =>
+  back === undefined && !isTooOld && !there.some(({ outcome }) => outcome === 'works')
 
 /** A pair with the first failed probe of a same-network address in each direction. */
 interface BlockedPair {
@@ -122,10 +122,7 @@ interface BlockedPair {
 
 /** Whether this node cannot reach the peer. If the peer is `alive`, other nodes still reach it. */
 const isCutOff = ({ view, member }: Pick<MachinePair, 'view' | 'member'>): boolean =>
-  view.link?.path === undefined &&
-  member.back === undefined &&
-  !member.isTooOld &&
-  !member.there.some(({ outcome }) => outcome === 'works')
+  view.link?.path === undefined && isUnresponsive(member)
 
 const barriersHere = ({ status, examined }: DoctorFacts): NetworkFilterSettings => ({
   node: status.nodeId,
@@ -219,7 +216,7 @@ function absence(facts: DoctorFacts, pair: MachinePair): readonly Finding[] {
   if (refusing === undefined)
     return about === undefined ? [] : [finding(node, view.isAsleep ? 'wake.asleep' : 'node.silent', { node })]
   if (isExpected) return []
-  const mayBeElsewhere = refusing.isTailscale !== true && travels(facts)
+  const mayBeElsewhere = refusing.isTailscale !== true && isThisMachineLaptop(facts)
   return [finding(node, mayBeElsewhere ? 'node.refuses' : 'node.stopped', { node, address: refusing.host })]
 }
 
@@ -244,7 +241,8 @@ function unreachedInTailnet(facts: DoctorFacts, pair: MachinePair): Finding | un
   return blocked(facts, pair, pair.self, barriersThere(pair), trial)
 }
 
-const travels = ({ nodes }: DoctorFacts): boolean => nodes.some(({ self, isLaptop }) => self && isLaptop)
+export const isThisMachineLaptop = ({ nodes }: DoctorFacts): boolean =>
+  nodes.some(({ self, isLaptop }) => self && isLaptop)
 
 /** The Tailscale relay that carries the connection to a peer. */
 export const relayOf = ({ examined }: DoctorFacts, view: MachinePair['view']): string | undefined =>
@@ -253,7 +251,7 @@ export const relayOf = ({ examined }: DoctorFacts, view: MachinePair['view']): s
 /** A laptop is often in networks that allow no direct path, and its owner cannot change those. */
 function relay(facts: DoctorFacts, { self, member, view }: MachinePair): readonly Finding[] {
   const relay = relayOf(facts, view)
-  if (relay === undefined || view.isLaptop === true || travels(facts)) return []
+  if (relay === undefined || view.isLaptop === true || isThisMachineLaptop(facts)) return []
   const known = formatOpenPortCommand(facts.examined.firewall, TAILSCALE_PORT, 'udp')
   const command = known === undefined ? '' : `, here with ${known}`
   return [finding(self, 'tailscale.relayed', { node: self, other: member.node, relay, command })]

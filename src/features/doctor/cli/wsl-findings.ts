@@ -24,13 +24,8 @@ export const wslFindings = (facts: DoctorFacts): readonly Finding[] =>
   wslMachines(facts).flatMap(checkWslMachine)
 
 /** NAT is not reported if a VPN or a forwarded port makes the node reachable. */
-export function checkWslMachine({
-  node,
-  networking,
-  trials,
-  staysOn,
-  hasSystemd,
-}: WslMachine): readonly Finding[] {
+export function checkWslMachine(machine: WslMachine): readonly Finding[] {
+  const { node, networking, trials, staysOn, hasSystemd } = machine
   const isHidden = trials.length > 0 && !trials.some(({ outcome }) => outcome === 'works')
   return [
     ...(networking === 'nat' && isHidden ? [finding(node, 'wsl.nat', { node })] : []),

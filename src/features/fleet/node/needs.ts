@@ -222,13 +222,6 @@ export const needsForInvites = ({ node }: FleetContext, { peer, nodeId }: Machin
 export function needsForRules({ node }: FleetContext, { peer, nodeId }: Machine): readonly Need[] {
   if (!node.membership.member(peer)?.record?.rules) return []
   const message = `the rules in the populi.toml of ${nodeId} act only while it is on`
-  return [
-    {
-      kind: 'rules',
-      name: nodeId,
-      when: 'removed',
-      message,
-      hint: 'move the ones that matter to another machine',
-    },
-  ]
+  const hint = 'move the ones that matter to another machine'
+  return [{ kind: 'rules', name: nodeId, when: 'removed', message, hint }]
 }

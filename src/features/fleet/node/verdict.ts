@@ -52,15 +52,8 @@ export function verdictOf(watch: ObservedAbsence): AbsenceView {
 }
 
 /** An absence that was cut short, or that no machine has watched, proves nothing. */
-function gapsOf({
-  node,
-  observer,
-  phase,
-  forMs,
-  awayMs,
-  unwatchedMs,
-  leases,
-}: ObservedAbsence): readonly string[] {
+function gapsOf(watch: ObservedAbsence): readonly string[] {
+  const { node, observer, phase, forMs, awayMs, unwatchedMs, leases } = watch
   if (unwatchedMs > Math.min(forMs / 2, LIMITS.absenceUnwatchedMsMax))
     return [`the observer ${observer} was off for ${formatDuration(unwatchedMs)}`]
   if (phase === 'away') return []

@@ -18,16 +18,11 @@ const RETRY_MS = 1000
 /** Error codes that mean that the local node has stopped or is restarting. */
 const AWAY: ReadonlySet<string> = new Set(['node.not_running', 'node.stopping', 'control.interrupted'])
 
-interface Ports {
-  readonly localPort: number | undefined
-  readonly port: number
-}
-
 const portKind = (min: number): ValueKind<number> =>
   integerKind(min, PORT_MAX, `a port from ${min} to ${PORT_MAX}`)
 
 /** `8888`, or `8080:8888` for a different local port. */
-const portsKind: ValueKind<Ports> = wordKind(
+const portsKind: ValueKind<Pick<ForwardRequest, 'port' | 'localPort'>> = wordKind(
   'the port of the other machine, such as 8888, or with another port here, such as 8080:8888',
   (text) => {
     const words = text.split(':')

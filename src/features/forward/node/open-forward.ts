@@ -169,12 +169,8 @@ export class OpenForward {
       return (await this.dialOnce()) ?? (await this.dialOnce()) ?? 'unreachable'
     } catch (thrown) {
       if (toCodedError(thrown).code === 'limit.exceeded') return 'too_many_connections'
-      try {
-        return unreachableOr(thrown)
-      } catch (refusal) {
-        this.fail(toCodedError(refusal))
-        return 'unreachable'
-      }
+      if (!isConnectionError(thrown)) this.fail(toCodedError(thrown))
+      return 'unreachable'
     }
   }
 
@@ -226,8 +222,11 @@ export class OpenForward {
   }
 }
 
+const isConnectionError = (thrown: unknown): boolean =>
+  /^(net|operation|node)\./.test(toCodedError(thrown).code)
+
 /** Maps connection errors to `unreachable`, because the peer may be back later. @throws every other error */
 function unreachableOr(thrown: unknown): 'unreachable' {
-  if (/^(net|operation|node)\./.test(toCodedError(thrown).code)) return 'unreachable'
+  if (isConnectionError(thrown)) return 'unreachable'
   throw thrown
 }

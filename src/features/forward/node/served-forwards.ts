@@ -92,8 +92,8 @@ export class ServedForwards {
   /** Closes a forward that is not allowed any more, and tells the other node why. */
   private check(key: string): void {
     const forward = this.open.get(key)
-    const refusal = forward && this.refusalOf(forward.peer, true)
     if (forward === undefined) return
+    const refusal = this.refusalOf(forward.peer, true)
     // Keeps the peer connected, because a forwarded connection may be idle for days.
     if (refusal === undefined) return void this.init.transport.want(forward.peer, KEEP_CONNECTED_MS)
     this.close(forward, refusal)

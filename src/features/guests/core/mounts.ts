@@ -28,13 +28,8 @@ export const isAtOrBelow = (path: string, folder: string): boolean =>
   path === folder || path.startsWith(folder === '/' ? '/' : `${folder}/`)
 
 /** The options of bubblewrap. A later mount covers an earlier one, so outer paths come first. */
-export function mountOptions({
-  readOnly,
-  hidden,
-  writable,
-  devices,
-  procfs,
-}: SandboxMounts): readonly string[] {
+export function mountOptions(sandbox: SandboxMounts): readonly string[] {
+  const { readOnly, hidden, writable, devices, procfs } = sandbox
   const covers = readOnly.flatMap((shown) =>
     hidden
       .filter(({ real }) => isAtOrBelow(real, shown.real))

@@ -90,8 +90,9 @@ async function deleteFormerHomes({ dataDir, registry, logger }: Host): Promise<v
 
 function recordFields(guests: Guests): Partial<NodeRecord> {
   const { blocker } = guests
-  const submitters = blocker === undefined ? [] : guests.submitters()
-  if (blocker === undefined || submitters.length === 0) return {}
+  if (blocker === undefined) return {}
+  const submitters = guests.submitters()
+  if (submitters.length === 0) return {}
   const trusted = submitters.flatMap(({ peer, isTrusted }) => (isTrusted ? shortPeer(peer) : []))
   return { no_guests: { reason: blocker.reason, trusted } }
 }

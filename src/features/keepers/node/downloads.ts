@@ -76,10 +76,7 @@ export class Downloads {
         .all()
         .filter((entry) => entry.folder?.path === path && entry.keeper.peer === keeper.peer)
       if (entries.some(isUnanswered)) return false
-      const change = (
-        id: HandOverRecord['taskId'],
-        fields: Partial<HandOverRecord['folder']>,
-      ): Promise<unknown> =>
+      const change = (id: TaskId, fields: Partial<HandOverRecord['folder']>): Promise<unknown> =>
         handOvers.change(id, (entry) => ({ ...entry, folder: { ...entry.folder, ...fields, path } }))
       try {
         const home = await files.download(keeper, { task: taskId, folder: path, isSnapshot }, (moved) =>
@@ -91,24 +88,14 @@ export class Downloads {
           one.taskId === taskId ||
           hasNewResults(one) ||
           (one.state === 'kept' && (home.beside.length > 0 || home.merged !== undefined))
-        for (const entry of entries.filter(
-          (one) => (one.folder?.isSnapshot ?? false) === isSnapshot && isTold(one),
-        )) {
-          const beside = [...(entry.folder?.home?.beside ?? []), ...home.beside].slice(
-            0,
-            LIMITS.namedPathsMax,
-          )
+        for (const entry of entries) {
+          if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isTold(entry)) continue
+          const earlier = entry.folder?.home
+          const beside = [...(earlier?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
+          const merged = [...new Set([...(earlier?.merged ?? []), ...(home.merged ?? [])])]
           await change(entry.taskId, {
             downloaded: resultsFingerprint(entry.task),
-            home: {
-              ...home,
-              beside,
-              merged: [...new Set([...(entry.folder?.home?.merged ?? []), ...(home.merged ?? [])])].slice(
-                0,
-                LIMITS.placedNamesMax,
-              ),
-              atUnixMs: clock.wall(),
-            },
+            home: { ...home, beside, merged: merged.slice(0, LIMITS.placedNamesMax), atUnixMs: clock.wall() },
           })
         }
       } catch (thrown) {

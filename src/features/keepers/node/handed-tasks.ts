@@ -137,21 +137,11 @@ export class HandedTasks {
       await this.pause(signal)
     await handOvers.sync(keeper)
     const entry = this.findHandOver(id)
-    const failed = entry?.folder?.home?.state === 'waiting' ? entry.folder.home : undefined
-    // An interim download is in the answer and not in the record.
-    const seen =
-      entry &&
-      toLocalTaskView(
-        {
-          ...entry,
-          folder: entry.folder && {
-            ...entry.folder,
-            downloaded: failed ? undefined : resultsFingerprint(id === entry.taskId ? view : entry.task),
-          },
-        },
-        view,
-      )
-    return seen ?? view
+    if (entry === undefined) return view
+    const hasFailed = entry.folder?.home?.state === 'waiting'
+    // The record does not show downloads from a task that still runs, so the fingerprint is taken from the keeper's answer.
+    const downloaded = hasFailed ? undefined : resultsFingerprint(id === entry.taskId ? view : entry.task)
+    return toLocalTaskView({ ...entry, folder: entry.folder && { ...entry.folder, downloaded } }, view)
   }
 
   /** Waits for the task, no matter how long its keeper is unreachable. */

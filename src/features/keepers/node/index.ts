@@ -57,12 +57,7 @@ function pendingWarnings(entries: readonly HandOverRecord[]): readonly string[] 
   )
 }
 
-function connect(host: Host): {
-  keeper: Keeper
-  handOvers: HandOvers
-  newTasks: NewTasks
-  handedTasks: HandedTasks
-} {
+function connect(host: Host) {
   const { node, core, identity, events, audit } = host
   const anywhere = present(host.use(anywhereFeature), 'the feature anywhere')
   const files = present(host.use(filesFeature), 'the feature files').keeperFiles
@@ -127,12 +122,8 @@ function connect(host: Host): {
   host.registry.onGone(() => host.scheduler.after(0, endExpelled))
   endExpelled()
   informFiles(host, files, handOvers, downloads)
-  return {
-    keeper,
-    handOvers,
-    newTasks,
-    handedTasks: new HandedTasks({ host, anywhere, handOvers, downloads, outputs }),
-  }
+  const handedTasks = new HandedTasks({ host, anywhere, handOvers, downloads, outputs })
+  return { keeper, handOvers, newTasks, handedTasks }
 }
 
 function informFiles(host: Host, files: KeeperFiles, handOvers: HandOvers, downloads: Downloads): void {

@@ -223,14 +223,8 @@ export class Keeper {
     const task = this.viewOf(taskId)
     if (task === undefined || !this.isOf(from, task)) return []
     const workspace = submission && filesOf(submission.task.record.work)?.workspace
-    return [
-      {
-        task,
-        isSettled: isSettled === true,
-        workspace,
-        isSnapshot: task.folder && this.init.files?.isSnapshot(task.folder.path),
-      },
-    ]
+    const isSnapshot = task.folder && this.init.files?.isSnapshot(task.folder.path)
+    return [{ task, isSettled: isSettled === true, workspace, isSnapshot }]
   }
 
   private viewOf(taskId: TaskId): TaskView | undefined {

@@ -46,6 +46,9 @@ type Dependency = NonNullable<RunRequest['after']>[number] & {
   readonly task: TaskView
 }
 
+const satisfiesDependency = (task: TaskView, anyEnd: Dependency['anyEnd']): boolean =>
+  task.state === 'completed' || (anyEnd === true && task.endedUnixMs !== undefined)
+
 interface NewTasksInit {
   readonly host: Host
   readonly anywhere: Pick<TaskLookupService, 'mesh'>
@@ -168,8 +171,8 @@ export class NewTasks {
       const { holder } = await anywhere.mesh.locate(taskId)
       if (holder === undefined) throw new CodedError('task.unknown', { taskId })
       const { task } = holder
-      const hasSucceeded = task.state === 'completed' || (anyEnd && task.endedUnixMs !== undefined)
-      if (task.source === 'history' && !hasSucceeded) throw new CodedError('task.only_history', { taskId })
+      if (task.source === 'history' && !satisfiesDependency(task, anyEnd))
+        throw new CodedError('task.only_history', { taskId })
       return {
         taskId,
         anyEnd,
@@ -186,11 +189,10 @@ export class NewTasks {
   private keeperOf(before: readonly Dependency[]): PeerId | undefined {
     const { host, handOvers } = this.init
     const isDone = ({ task, anyEnd, taskId }: Dependency): boolean => {
-      const hasSucceeded = task.state === 'completed' || (anyEnd && task.endedUnixMs !== undefined)
       const isArriving =
         host.node.submitter.get(taskId)?.resultDownload.isExpected ??
         (handOvers.get(taskId)?.state ?? 'over') !== 'over'
-      return hasSucceeded && !isArriving
+      return satisfiesDependency(task, anyEnd) && !isArriving
     }
     const peers = [...new Set(before.filter((one) => !isDone(one)).map(({ peer }) => peer))]
     if (peers.length > 1)
@@ -260,9 +262,9 @@ export class NewTasks {
     if (typeof next === 'object' && !(folder?.isSnapshot && host.node.features.lacks(next.peer, 'snapshots')))
       return { peer: next.peer, name: next.name }
     // Wait a while, because machines that come back together are discovered one at a time.
-    this.accompaniedAt =
-      host.scheduler.now() - this.consideredAt > RETURN_MS ? host.scheduler.now() : this.accompaniedAt
-    this.consideredAt = host.scheduler.now()
+    const now = host.scheduler.now()
+    if (now - this.consideredAt > RETURN_MS) this.accompaniedAt = now
+    this.consideredAt = now
     return this.consideredAt - this.accompaniedAt < RETURN_MS
       ? undefined
       : new CodedError('keeper.unfit', { node: keeper.name, why: 'it is out of reach' })
@@ -326,9 +328,8 @@ export class NewTasks {
     { folder, after }: RunRequest,
   ): { isSnapshot: boolean; warnings: string[] } {
     const { host, handOvers } = this.init
-    const open = handOvers
-      .all()
-      .filter((one) => one.state !== 'over' && folder && one.folder?.path === folder.path)
+    const unfinished = handOvers.all().filter(({ state }) => state !== 'over')
+    const open = unfinished.filter((one) => folder && one.folder?.path === folder.path)
     // Tasks from before an upgrade collect their results in the keeper's copy of the folder, so later tasks must use that copy too.
     const isSnapshot =
       knowsFeature(record, 'snapshots') &&
@@ -340,9 +341,7 @@ export class NewTasks {
         .filter((one) => !one.partOf && one.folder?.path === folder?.path),
       ...open.filter((one) => one.keeper.peer !== peer),
     ].at(0)?.taskId
-    const nested = handOvers
-      .all()
-      .find((one) => one.state !== 'over' && one.folder && folder && areNested(one.folder.path, folder.path))
+    const nested = unfinished.find((one) => one.folder && folder && areNested(one.folder.path, folder.path))
     const warnings = [
       after && nested
         ? `${name} keeps folders apart, so the new task will not see the results of task ${nested.taskId} from ${nested.folder?.path}; a populi.project.toml in the outer folder gives both the same one`

@@ -3,12 +3,9 @@ import { LIMITS, unixMs } from '../../../base/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { renderTable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
-import type { HubContents } from '../node/hub-files.ts'
-import { LEGACY_CALLS } from '../spec.ts'
+import { type HubItem, LEGACY_CALLS } from '../spec.ts'
 
-type Item = HubContents['items'][number]
-
-const NAMES: Readonly<Record<Item['kind'], string>> = {
+const NAMES: Readonly<Record<HubItem['kind'], string>> = {
   message: 'messages',
   lease: 'leases',
   token: 'used tokens',
@@ -51,8 +48,8 @@ export function addImportHub(cli: Cli, program: Command): void {
     .option('--source <name>', 'name of the hub, if there was more than one', 'hub')
 }
 
-function* batches(items: readonly Item[]): Generator<readonly Item[]> {
-  let batch: Item[] = []
+function* batches(items: readonly HubItem[]): Generator<readonly HubItem[]> {
+  let batch: HubItem[] = []
   let bytes = 0
   for (const item of items) {
     const size = Buffer.byteLength(toJson(item))

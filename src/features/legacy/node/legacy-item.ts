@@ -1,7 +1,7 @@
 /** Processes one envelope from a legacy orchestrator: leases its inbox row, runs the task, and delivers the result to the sender. */
 
 import { createHash } from 'node:crypto'
-import { CodedError, LIMITS, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
+import { CodedError, LIMITS, taskId, toCodedError } from '../../../base/index.ts'
 import { RESULT_TYPE, type RemoteTaskEnvelope, type RemoteTaskResult } from '../../../contract/index.ts'
 import { dedupeKeyOf, type ExecLease, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
 import {
@@ -31,7 +31,7 @@ export interface LegacyItemInit {
   readonly command: string
   readonly nodeId: string
   readonly mesh: LegacyMesh
-  readonly submitter: Pick<Submitter, 'submitWork' | 'find'>
+  readonly submitter: Pick<Submitter, 'submitWork' | 'get'>
   /** Signs the payload of a result. */
   readonly attest: (payload: string) => Promise<Pick<StoredMessage, 'payloadBlake3Hex' | 'workerSignature'>>
   readonly leaseTtlMs: number
@@ -149,7 +149,8 @@ export class LegacyItem {
     const { submitter, command, nodeId } = this.init
     const digest = createHash('sha256').update(`${this.row.sender}\u001f${this.key}`).digest()
     const id = taskId(String(BigInt.asUintN(TASK_ID_BITS, digest.readBigUInt64BE()) || 1n))
-    const known = this.known(id)
+    // The task may exist already, from before a restart of this node or from an earlier message with the same key.
+    const known = submitter.get(id)
     if (known !== undefined) return known
     return submitter.submitWork({
       names: { taskId: id, idempotencyKey: digest.toString('hex', 0, 16) },
@@ -161,16 +162,6 @@ export class LegacyItem {
       traceparent: this.row.traceparent,
       deadlineUnixMs: undefined,
     })
-  }
-
-  /** The task may exist already, from before a restart of this node or from an earlier message with the same key. */
-  private known(id: TaskId): Submission | undefined {
-    try {
-      return this.init.submitter.find(id)
-    } catch (thrown) {
-      if (toCodedError(thrown).code === 'task.unknown') return undefined
-      throw thrown
-    }
   }
 
   private async printed(submission: Submission): Promise<Record<'stdout' | 'stderr', string>> {

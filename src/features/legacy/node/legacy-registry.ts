@@ -78,10 +78,7 @@ export class LegacyRegistry {
     await this.order(nodeId, (subject) => ({ ...order, subject }))
   }
 
-  private async register(
-    type: 'legacy.join' | 'legacy.beat',
-    record: LegacyNodeRecord,
-  ): Promise<LegacyNodeRecord> {
+  private async register(type: RegisterCommand['type'], record: LegacyNodeRecord): Promise<LegacyNodeRecord> {
     const { authority } = this
     checkBytes('node id', record.id, LIMITS.legacyNodeIdBytesMax)
     checkSize('size of the node record in bytes', encode(record).length, LIMITS.legacyRecordBytesMax)
@@ -176,22 +173,14 @@ function legacyRecord(
   // The end time matters only if `maintenance` is true. Otherwise it is returned as the node sent it.
   const isOver = maintenance === true && typeof until === 'number' && until <= wall
   const kept = isOver ? {} : { maintenance, maintenance_until_unix_ms: until }
-  return {
-    ...own,
-    ...kept,
-    id: nodeId,
-    last_seen_unix_ms: seenUnixMs,
-    ...ordered(subject, says, wall),
-  }
+  return { ...own, ...kept, id: nodeId, last_seen_unix_ms: seenUnixMs, ...ordered(subject, says, wall) }
 }
 
 /** The record fields for admin orders. A lifted order is reported as `false`, and an expired maintenance is omitted. */
 function ordered(subject: PeerId, says: Says, now: UnixMs): Readonly<Record<string, unknown>> {
-  const [quarantine, retire, maintenance] = [
-    says(subject, 'quarantine'),
-    says(subject, 'retire'),
-    says(subject, 'maintenance'),
-  ]
+  const quarantine = says(subject, 'quarantine')
+  const retire = says(subject, 'retire')
+  const maintenance = says(subject, 'maintenance')
   const isStopped = quarantine?.on === true || retire?.on === true
   return {
     ...(quarantine === undefined && retire === undefined ? {} : { quarantined: isStopped }),

@@ -161,8 +161,9 @@ function confined(
   envFiles: readonly string[],
 ): RunRequest['folder'] {
   const { path, also, alsoIfThere = [], checkpoint = [], keep = [] } = folder
+  const namedPaths = [also, alsoIfThere, checkpoint].flat()
   resolveAllowedPath(call, path)
-  for (const named of [also, alsoIfThere, checkpoint].flat()) {
+  for (const named of namedPaths) {
     // These paths become lines of an ignore file, where a backslash or control character could select a different path.
     if (/[\\\p{Cc}]/u.test(named))
       throw new CodedError('input.invalid', { field: 'with', got: named, accepts: 'a path without escapes' })
@@ -173,9 +174,7 @@ function confined(
   // Each symlink that `--with` follows can expose an env file under another path.
   const ways = [
     '',
-    ...[also, alsoIfThere, checkpoint]
-      .flat()
-      .flatMap((named) => named.split('/').map((_, at, all) => all.slice(0, at + 1).join('/'))),
+    ...namedPaths.flatMap((named) => named.split('/').map((_, at, all) => all.slice(0, at + 1).join('/'))),
   ]
   const aliases = ways.flatMap((way) => {
     const root = realPath(join(path, way))

@@ -97,12 +97,9 @@ function addNext(cli: Cli, rollout: Command): void {
 }
 
 function addCompare(cli: Cli, rollout: Command): void {
-  const text = {
+  const command = addCommand(cli, rollout, 'compare', {
     summary: 'show the statistics of each stage, and of the week before',
     examples: ['populi rollout compare'],
-  }
-  const command = addCommand(cli, rollout, 'compare', {
-    ...text,
     run: async () => {
       const { stages } = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check' })
       await cli.answer(stages, () => formatStageComparison(stages, cli.display.paint))
@@ -123,13 +120,10 @@ function addBack(cli: Cli, rollout: Command): void {
 }
 
 function addEnd(cli: Cli, rollout: Command): void {
-  const text = {
-    summary: 'end the rollout, so that no stage limits the tasks any more',
-    examples: ['populi rollout end'],
-  }
   withFeatureArgument(
     addCommand(cli, rollout, 'end', {
-      ...text,
+      summary: 'end the rollout, so that no stage limits the tasks any more',
+      examples: ['populi rollout end'],
       run: () => step(cli, { does: 'end' }),
     }),
   )

@@ -74,7 +74,7 @@ export class Rollout {
     init.node.queue.isOutsideCanary = (task) =>
       this.stages.canary !== undefined && !canaryIncludesTask(this.stages.canary, task)
     init.events.listen((event) => {
-      if (this.stages.canary !== undefined) this.observe(event)
+      if (this.isUnderWay) this.observe(event)
     })
   }
 
@@ -100,7 +100,7 @@ export class Rollout {
         await this.next(around, request.wish, request.anyway)
         break
       case 'end':
-        if (this.stages.canary !== undefined) await this.enter(undefined)
+        if (this.isUnderWay) await this.enter(undefined)
     }
     return this.view(around, 'remote')
   }
@@ -117,9 +117,7 @@ export class Rollout {
     if (verdict === 'go' || anyway !== undefined)
       return this.enter(wider, verdict === 'go' ? undefined : anyway)
     const names = gates.filter((one) => one.verdict === verdict).map(({ gate }) => gate)
-    throw new CodedError(verdict === 'no_go' ? 'rollout.no_go' : 'rollout.not_yet', {
-      gates: names.join(', '),
-    })
+    throw new CodedError(`rollout.${verdict}`, { gates: names.join(', ') })
   }
 
   private enter(canary: Canary | undefined, anyway?: string): Promise<void> {
@@ -163,7 +161,7 @@ export class Rollout {
   /** The stages of the rollout. If no rollout is under way, the last week is returned as a single stage. */
   private soFar(): readonly Stage[] {
     const { clock, self, secrets } = this.init
-    if (this.stages.canary !== undefined) return this.stages.all
+    if (this.isUnderWay) return this.stages.all
     const figures = [
       ...this.endedOf(WEEK_MS).map((record) => statisticsOfTask(record, self)),
       ...this.eventsOf(WEEK_MS).flatMap((event) => statisticsOfEvent(event, secrets) ?? []),
