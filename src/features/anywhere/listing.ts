@@ -47,7 +47,7 @@ export function matchesTaskQuery(task: TaskView, query: TaskQuery): boolean {
   return wordsOf(query).every((word) => taskId.startsWith(word) || searchTextOf(task).includes(word))
 }
 
-/** Lower is better: the journal, the submitter's own history, and then what other machines know. */
+/** Ranks how reliable the source of a task view is. The journal (0) is best, then the submitter's history, then other machines' copies. */
 export const rankTaskSource = ({ source }: TaskView): number =>
   source === undefined ? 0 : { history: 1, worker: 2, note: 3 }[source]
 

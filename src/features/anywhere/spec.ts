@@ -31,7 +31,7 @@ export const ANYWHERE_CALLS = {
   }),
 }
 
-/** Ids are random numbers of 49 bits, so nearly all have at least this many digits. */
+/** Whether the text is long enough to be a full task id. Ids are random 49-bit numbers, so nearly all have 13 digits or more. */
 export const isWholeId = (typed: string): boolean => /^[1-9]\d{12,15}$/.test(typed)
 
 /** Resolves an argument that may name either a task or a machine. @returns `undefined` if no task matches. @throws CodedError `task.ambiguous` */

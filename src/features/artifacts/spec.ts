@@ -27,12 +27,12 @@ const artifactsRequestSchema = z.object({
 export type ArtifactsRequest = z.infer<typeof artifactsRequestSchema>
 
 const artifactSchema = z.object({
-  /** Its path in `$POPULI_ARTIFACTS`. */
+  /** The path relative to `$POPULI_ARTIFACTS`. */
   name: text,
   bytes: count,
-  /** When its newest version arrived. */
+  /** When the newest version of the file arrived. */
   atUnixMs: unixMsField,
-  /** Where it is stored on the machine that has the task. */
+  /** The location of the stored file on the machine that has the task. */
   path: text,
 })
 export type ArtifactView = z.infer<typeof artifactSchema>

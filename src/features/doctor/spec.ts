@@ -74,7 +74,7 @@ const wsl = z.object({
 })
 export type WslView = z.infer<typeof wsl>
 
-/** The name becomes part of a shell command. */
+/** Only shell-safe characters are allowed, because hints put the account name into a shell command. */
 const account = short.regex(/^[\w.@-]+$/)
 
 /** Facts that only the machine itself knows. */
@@ -104,7 +104,7 @@ const member = z.object({
   back: optional(callBackSchema),
   /** The peer runs a version that cannot call back. */
   isTooOld: z.boolean(),
-  /** What the local Tailscale knows about the peer, if the peer's machine can be identified in the tailnet. */
+  /** The peer's state according to the local Tailscale, if the peer's machine can be identified in the tailnet. */
   tailnet: optional(z.object({ host: short, isOnline: z.boolean(), keyExpiresUnixMs: optional(number) })),
   /** Only for a peer that is examined in detail. */
   machine: optional(machineSchema),

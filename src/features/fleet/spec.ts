@@ -19,7 +19,7 @@ const fleetText = text.max(LIMITS.fleetTextCharsMax)
 
 export const needSchema = z.object({
   kind: z.enum(['vote', 'schedule', 'task', 'results', 'invite', 'client', 'model', 'rules']),
-  /** Such as the name of the schedule or the id of the task. */
+  /** Identifies the dependent, such as a schedule name or a task id. */
   name: fleetText,
   /** When the dependent is affected. `off`: as soon as the machine is off. `removed`: only if the machine never comes back. */
   when: z.enum(['off', 'removed']),

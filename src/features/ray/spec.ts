@@ -1,6 +1,6 @@
 import type { TaskOption } from '../../node/task-options/index.ts'
 
-/** The variable with the code of the launcher, which would make lists of processes unreadable as an argument. */
+/** Carries the launcher's source code. As a command-line argument, the code would clutter the output of `ps`. */
 export const RAY_LAUNCHER_VARIABLE = 'POPULI_RAY_LAUNCHER'
 
 export const RAY_OPTION: TaskOption = {

@@ -43,7 +43,7 @@ export const WAKE_SETTINGS = {
   }),
 } as const
 
-/** Names become part of shell commands in hints. */
+/** Only shell-safe characters are allowed, because hints put these names into shell commands. */
 const plainName = text.max(LIMITS.addressBytesMax).regex(/^[\w.@-]+$/)
 
 /** The facts about waking that only the machine itself knows. */

@@ -23,7 +23,7 @@ import { newestFirst, pageOf } from '../listing.ts'
 import { ANYWHERE_CALLS } from '../spec.ts'
 import { ignoreUnknownCallError } from './find-task.ts'
 
-/** Ended tasks that are listed by default: the list should fit on a screen. */
+/** The default number of ended tasks to list, chosen to fit on a screen. */
 const ENDED_LISTED = 20
 /** The limit with --all or --state. It exceeds the journal's capacity, so that these options list the whole journal. */
 const MANY_LISTED = 1000
@@ -167,7 +167,7 @@ function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): read
     origin,
     ...(tasks.some(({ typedOn }) => typedOn !== undefined) ? [keeper] : []),
     { title: 'CREATED', cell: (task) => ago(now - task.createdUnixMs) },
-    // Only the first line fits into a table. `populi task` shows all of them.
+    // A table has space for only the first line of the outcome. `populi task` shows all lines.
     {
       title: 'OUTCOME',
       shrinks: true,

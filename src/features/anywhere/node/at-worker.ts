@@ -103,7 +103,7 @@ export class WorkerTaskCalls {
     return this.view(attempt.task.record)
   }
 
-  /** Positions are those of the submitter's log, so that a reader can continue there. */
+  /** Streams the output with the byte offsets of the submitter's log, so that a reader can resume at the submitter. */
   async logs(
     attempt: WorkerAttempt,
     request: LogRequest,

@@ -147,7 +147,7 @@ function moveDamagedFile(path: string): void {
     renameSync(path, `${path}.damaged`)
     for (const suffix of ['-wal', '-shm']) rmSync(path + suffix, { force: true })
   } catch {
-    // The next use fails and is logged again.
+    // The damaged file stays in place, so the next database access fails and is logged again.
   }
 }
 
@@ -182,7 +182,7 @@ function selection(query: TaskQuery, since: number, id?: TaskId): { sql: string;
   const isFolded = partOf === undefined && members !== 'all'
   const indexed = isFolded ? wordsOf(query).filter((word) => [...word].length >= INDEXED_CHARS_MIN) : []
   const key = indexed.length > 0 ? 'words.rowid' : 'tasks.key'
-  // A unary `+` stops SQLite from using a column's index. The name and id indexes are more selective, and a scan is faster without one.
+  // A unary `+` stops SQLite from using the indexes on state and parent. They are slower than a lookup by name or id, and slow a text scan down.
   const isSelective = (name ?? idPrefix ?? partOf) !== undefined
   const isScan = node !== undefined || wordsOf(query).length > 0
   const plus = isSelective || isScan ? '+' : ''

@@ -15,7 +15,7 @@ import { buildEmptyTaskDetail, mergeTaskPages, type Page, pageOf } from '../list
 import { WorkerTaskCalls } from './at-worker.ts'
 import type { History } from './history.ts'
 
-/** Who is asking. `mesh` means this machine, collecting its own part of a mesh-wide listing. */
+/** The origin of a query. `mesh` means this machine, collecting its own part of a mesh-wide listing. */
 type Asker = 'here' | 'mesh' | 'other machine'
 
 export class KnownTasks {

@@ -103,7 +103,7 @@ export class MeshTasks {
     return { ...mergeTaskPages(told, query.limit), unasked: [...unasked, ...hidden] }
   }
 
-  /** The machine that knows most about a task. The search ends as soon as the submitter has answered. */
+  /** Finds the machine with the most reliable view of a task. The search ends as soon as the submitter has answered. */
   async locate(taskId: TaskId): Promise<{ holder: Holder | undefined; unasked: readonly UnqueriedNode[] }> {
     const { node, identity } = this.host
     const own = this.known.get(taskId, 'mesh')

@@ -49,7 +49,7 @@ interface NodeParts {
 }
 
 const PIECE_MS_MAX = 30_000
-/** A user waits for this request. The transfer continues after the timeout. */
+/** The timeout of a fetch is short, because a user is waiting. The transfer continues after the timeout. */
 const FETCH_MS_MAX = 5000
 
 const PUT = peerRequest('artifacts.put', { roles: EXECUTING_ROLES, input: pieceSchema, output: EMPTY_BODY })
@@ -90,7 +90,7 @@ export class Artifacts {
     })
   }
 
-  /** Call this when the submitter has read its journal. Before that, it would tell a worker that its task is unknown. */
+  /** Call this after the submitter has loaded its journal. Any earlier, workers would be told that their tasks are unknown. */
   start(): Promise<void> {
     const { rpc } = this.node
     rpc.handle(PUT, (piece, from) => this.receive(from, piece))
@@ -126,7 +126,6 @@ export class Artifacts {
     return pieces
   }
 
-  /** The number of tasks whose artifacts are kept here. */
   countTasks(): Promise<number> {
     return this.kept.countTasks()
   }

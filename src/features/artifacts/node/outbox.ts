@@ -55,7 +55,7 @@ export class Outbox {
     this.init = init
   }
 
-  /** Resumes the folders of an earlier run of the node, whose commands have ended with it. */
+  /** Resumes delivery from folders left by the previous node process. Their commands ended with that process. */
   async start(): Promise<void> {
     for (const name of await readdir(this.init.folder).catch(() => [])) {
       const [execution, submitter] = name.split('.') as [ExecutionId, PeerId?]
@@ -91,7 +91,7 @@ export class Outbox {
   }
 
   private takeSpare(path: string): boolean {
-    // Prefer a spare that has this path: a task without a lease restarts under the same execution id, and its folder must not remain a spare.
+    // A task without a lease restarts under the same execution id, so `path` itself may be a spare. Take that spare, or the next poll deletes it.
     const [spare] = this.spares.splice(Math.max(0, this.spares.indexOf(path)), 1)
     try {
       if (spare !== undefined) renameSync(spare, path)

@@ -68,7 +68,7 @@ async function targetOf(path: string): Promise<string> {
   return realpath(path)
 }
 
-/** Why the path does not name a backup. */
+/** Returns why the path is not a backup file, or `undefined` if it is one. */
 async function flawOf(path: string): Promise<string | undefined> {
   try {
     const found = await stat(path)

@@ -68,7 +68,7 @@ export function fingerprintOf({ records, orders }: Pick<MeshCopy, 'records' | 'o
 
 export interface BackupSummary extends Fingerprint, Pick<MeshCopy, 'scopeId' | 'madeUnixMs'> {
   readonly path: string
-  /** The machine on which it was made. */
+  /** The machine on which the backup was made. */
   readonly nodeId: string
 }
 

@@ -5,7 +5,7 @@ import { credentialOf } from '../../../node/index.ts'
 import type { Machine, MeshCopy } from '../file/contents.ts'
 import type { BACKUP_CALLS } from '../spec.ts'
 
-/** Longer than an election. */
+/** Long enough to wait out a leader election. */
 const READ_TIMEOUT_MS = 10_000
 
 export const create = (host: Host): FeatureParts<typeof BACKUP_CALLS> => ({

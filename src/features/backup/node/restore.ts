@@ -127,7 +127,7 @@ async function restore(
   try {
     for (const name of BACKUP_FILE_NAMES) {
       const bytes = backup.files[name]
-      // Settings that were written for the new machine are kept.
+      // A populi.toml that already exists on the new machine takes precedence over the one in the backup.
       const isKept = name === 'populi.toml' && existsSync(join(dataDir, name))
       if (bytes !== undefined && !isKept) await createPrivateFile(join(draft, name), bytes)
     }
@@ -145,7 +145,7 @@ async function restore(
   }
 }
 
-/** The rows are written unchanged and read back first, so that their fingerprint can be compared. */
+/** Writes the backup's rows and verifies their fingerprint on disk. Only then is the takeover applied, which changes the rows. */
 async function fillStores(
   draft: string,
   { mesh, summary }: Backup,

@@ -29,7 +29,7 @@ export async function findSurvivors(backup: Backup): Promise<Survivors> {
   const { mesh } = backup
   const answering = await withoutAdmins(mesh, [mesh.self, ...mesh.others])
   if (answering.length === 0) return { answering, newer: [] }
-  // Connect with the backup's key only after this check, or it could take over the connections of the still-running original.
+  // The backup's key is used only now that the original machine is known to be down. Otherwise this process could take over its connections.
   const { newer, located } = await askSurvivors(backup, answering)
   await withoutAdmins(mesh, located)
   return { answering, newer }

@@ -144,7 +144,7 @@ async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
   return findingFromError(here, await withLocalAdvice(cli, CodedError.fromShape(blocker)))
 }
 
-/** These are the likeliest reasons why no node runs under WSL2. */
+/** Checks the WSL2 settings, which are the likeliest reason why no node runs under WSL2. */
 async function wslFindingsAtRest(): Promise<readonly Finding[]> {
   if (!isWsl()) return []
   const { readWslSettings } = await import('../node/wsl.ts')

@@ -26,7 +26,7 @@ export interface MachinePair {
   readonly view: NodeView
 }
 
-/** One thing that is wrong. */
+/** A problem that `populi doctor` reports. */
 export interface Finding {
   /** A code of `docs/reference/errors.md`, of `docs/reference/reasons.md`, or of a warning of `populi status`. */
   readonly code: string

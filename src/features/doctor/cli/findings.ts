@@ -17,7 +17,7 @@ const KEY_NOTICE_DAYS = 14
 export function collectFindings(facts: DoctorFacts): readonly Finding[] {
   const { status, examined, about } = facts
   const memberMachine = examined.members.find(({ node }) => node === about)?.machine
-  // The other machines are not to blame when this one has closed its connections.
+  // Connection checks are skipped while this machine has disconnected on purpose.
   const isAway = facts.isMeshOff || examined.warnings.some(({ code }) => code === 'absence.away')
   const examinedHere = [
     ...(isAway ? [] : leaderFindings(facts)),
@@ -115,7 +115,7 @@ const stoppedTailscale = (node: string, state: string, days: number): Finding =>
     state,
   })
 
-/** One card that wakes the machine is enough. */
+/** Cards with wake-on-LAN off are reported only if no card has it on. */
 function wakeFindings(node: string, { cards, suspendDeniedTo: user }: WakeCheck): readonly Finding[] {
   const off = cards.some(({ state }) => state === 'on') ? [] : cards.filter(({ state }) => state === 'off')
   return [

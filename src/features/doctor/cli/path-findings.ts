@@ -248,7 +248,7 @@ export const isThisMachineLaptop = ({ nodes }: DoctorFacts): boolean =>
 export const relayOf = ({ examined }: DoctorFacts, view: MachinePair['view']): string | undefined =>
   examined.machine.tailscale?.relayed.find(({ host }) => host === view.link?.remoteAddress)?.relay
 
-/** A laptop is often in networks that allow no direct path, and its owner cannot change those. */
+/** Reports a connection through a Tailscale relay. Laptops are exempt, because they often use foreign networks that allow no direct path. */
 function relay(facts: DoctorFacts, { self, member, view }: MachinePair): readonly Finding[] {
   const relay = relayOf(facts, view)
   if (relay === undefined || view.isLaptop === true || isThisMachineLaptop(facts)) return []

@@ -43,7 +43,7 @@ export function findSettingsError(dataDir: string, features: readonly SettingsOw
   }
 }
 
-/** Listens on both ports of the node for a moment, because only the system knows whether that works. */
+/** Briefly binds the peer port and the façade port, which is the only reliable test of whether the node could. */
 async function portTaken(config: WholeConfig): Promise<CodedError | undefined> {
   const { peerOn, peerHost, peerPort, facadeHost, facadePort } = config
   const agreed = ownInterfaces()
@@ -62,7 +62,7 @@ async function portTaken(config: WholeConfig): Promise<CodedError | undefined> {
   return undefined
 }
 
-/** Also `undefined` if the machine does not have the address yet, because a node still starts and waits for the address. */
+/** An address that the machine does not have yet is no failure, because the node would start and wait for the address. */
 async function failureToListen(
   host: string,
   port: number,

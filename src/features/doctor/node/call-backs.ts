@@ -16,7 +16,7 @@ interface CallBacksInit {
   readonly addressesOf: (peer: PeerId) => readonly string[]
   readonly linkOf: (peer: PeerId) => LinkFacts | undefined
   readonly tryPeer: typeof probePeerAddresses
-  /** What can keep other machines from connecting to this one. */
+  /** The firewall and Tailscale settings that can block incoming connections. */
   readonly barriers: () => Promise<Pick<CallBackView, 'firewall' | 'tailscale'>>
   readonly machine: () => Promise<MachineView>
 }

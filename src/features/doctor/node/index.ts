@@ -132,7 +132,7 @@ async function examine(
   return { node: nodeId, there, back, isTooOld, machine, tailnet: inTailnet(host, peer) }
 }
 
-/** Another network can use the same subnet, with an unrelated machine at the same address. @param macs the MAC addresses of the intended machine. */
+/** Clears `isNear` if an unrelated machine has the probed address, as in another network with the same subnet. @param macs the MAC addresses of the intended machine. */
 function judged({ mac, ...trial }: AddressTrialView, macs: readonly string[] | undefined): AddressTrialView {
   const isStranger = mac !== undefined && macs?.includes(mac) === false
   return {

@@ -52,7 +52,7 @@ export class LongMessageMonitor {
       if (this.lossy.has(peer) && transport.isConnected(peer)) void this.probe(peer)
     })
     this.tried.set(peer, cancel)
-    // A busy machine can be too slow once, so only the second failure counts.
+    // A failed probe is repeated, because a busy machine can time out once.
     const first = await arrive(peer)
     const doArrive = first === false ? await arrive(peer) : first
     if (!this.isStopped && doArrive !== undefined) this.report(peer, !doArrive)

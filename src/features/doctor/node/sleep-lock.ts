@@ -23,7 +23,7 @@ export async function findMissingRule(dataDir: string): Promise<MissingRule | un
   return isUnsure ? { user, isDenied: false } : undefined
 }
 
-/** No rule can be written for an account without a plain name. */
+/** `undefined` if the account name has characters that are unsafe in a polkit rule. */
 function plainAccountName(): string | undefined {
   try {
     return machineSchema.shape.sleepLockDeniedTo.parse(userInfo().username)
@@ -32,7 +32,7 @@ function plainAccountName(): string | undefined {
   }
 }
 
-/** The columns begin with session, uid, user and seat. */
+/** Whether this account is logged in at the machine's screen. The first columns of `loginctl` are session, uid, user and seat. */
 async function isAtSeat(): Promise<boolean> {
   const { stdout } = await promisify(execFile)('loginctl', ['list-sessions', '--no-legend'], {
     timeout: LIMITS.sleepLockProbeMsMax,

@@ -3,7 +3,7 @@ import { LIMITS } from '../../../base/index.ts'
 import { readTailnet, readTailscaleOptions } from '../../../net/tailscale/index.ts'
 import type { TailscaleView } from '../spec.ts'
 
-/** In these states Tailscale waits for a person. `Stopped` is the owner's own choice. */
+/** In these states Tailscale waits for a login or an approval. `Stopped` is omitted, because the owner chose that state. */
 const WAITING = ['NeedsLogin', 'NeedsMachineAuth']
 
 /** `undefined` when Tailscale does not run here, or does not answer in time. */

@@ -15,7 +15,7 @@ interface LeaveOptions {
   readonly archive?: string
 }
 
-/** These kinds block leaving, because they would be lost. The node hands over its vote itself, and other kinds only cause a warning. */
+/** Dependents that block leaving, because they would be lost. The node hands over its vote itself, and the rest only cause a warning. */
 const BLOCKING: ReadonlySet<Need['kind']> = new Set(['schedule', 'task', 'results'])
 
 export function addLeave(cli: Cli, program: Command): void {

@@ -108,7 +108,7 @@ export class AbsenceControl {
       .sort((one, other) => other.fromUnixMs - one.fromUnixMs)[0]
   }
 
-  /** Production machines and voters are the most likely to stay on. */
+  /** Chooses the observer. Production machines and voters are preferred, because they are the most likely to stay on. */
   private observerFor(machine: Machine): Machine {
     const { membership, core } = this.init.node
     const merit = ({ peer, self }: Candidate): number =>

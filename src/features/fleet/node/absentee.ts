@@ -9,7 +9,7 @@ import { summarizeTasksAfterAbsence } from './kept-work.ts'
 import type { Observer } from './observer.ts'
 import type { OwnAbsence } from './own-absence.ts'
 
-/** This is longer than the default lease, because a task may have to wait for one to expire. */
+/** How long tasks may take to settle after the return. Exceeds the default lease TTL, because a task may have to wait for a lease to expire. */
 const SETTLE_MS = 180_000
 const LEADER_MS = 2000
 

@@ -23,7 +23,7 @@ export function summarizeTasksAfterAbsence(
   fromUnixMs: number,
   backUnixMs: number,
 ): KeptWork {
-  // Skips schedule runs, which have moved on, and arrays and groups, whose members have their own records.
+  // Skips schedule runs, which other machines have taken over, and arrays and groups, whose members have their own records.
   const tasks = records.filter(
     ({ schedule, array, group, createdUnixMs }) =>
       (schedule ?? array ?? group) === undefined && createdUnixMs <= backUnixMs,

@@ -12,7 +12,7 @@ import { type ObservedAbsence, returnMsMax, withProblem } from './verdict.ts'
 /** The approximate number of trial leases in a short absence. A long absence has one per minute. */
 const TRIALS = 20
 const TRIAL_EVERY_MS_MAX = 60_000
-/** Enough for several elections. */
+/** The timeout of a trial lease request, long enough for several leader elections. */
 const TRIAL_MS = 20_000
 /** No poll takes this long, so a longer gap means that the observer was off or asleep. */
 const GAP_MS = 2 * TRIAL_MS
@@ -27,7 +27,7 @@ export class Observation {
   watch: ObservedAbsence
   private readonly init: ObservationInit
   private nextTrialMs = 3 * DISCONNECT_DELAY_MS
-  /** Zero after a restart, so that all the time between the saved evidence and the first poll counts as unwatched. */
+  /** A pause between polls counts as unwatched if it is longer than this. Zero after a restart, so that all the downtime counts. */
   private gapMs: number
   private latePolls = 0
 
@@ -76,7 +76,7 @@ export class Observation {
   private async awaitReturn(): Promise<boolean> {
     const answer = await this.whereabouts()
     const isLate = this.passedMs > this.watch.forMs + returnMsMax(this.watch)
-    // An observer that was off itself needs some time to connect.
+    // A late return fails only after several polls, because an observer that has just restarted needs time to connect.
     this.latePolls = isLate && answer?.state !== 'back' ? this.latePolls + 1 : 0
     if (answer?.report === undefined && this.latePolls < LATE_POLLS_MAX) return false
     this.watch = { ...this.watch, phase: 'over', back: answer?.report }

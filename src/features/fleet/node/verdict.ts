@@ -7,7 +7,6 @@ import { count, list, peerIdField, text } from '../../../node/control/index.ts'
 import { type AbsenceView, absenceSchema, evidenceSchema } from '../spec.ts'
 import { truncateFleetText } from './fleet-context.ts'
 
-/** Long enough for a reboot. */
 const REBOOT_MS = 600_000
 
 export const observedAbsenceSchema = absenceSchema
@@ -51,7 +50,7 @@ export function verdictOf(watch: ObservedAbsence): AbsenceView {
   }
 }
 
-/** An absence that was cut short, or that no machine has watched, proves nothing. */
+/** Lists why the test proves nothing: the observer was off, the machine came back early, or no lease was tried. */
 function gapsOf(watch: ObservedAbsence): readonly string[] {
   const { node, observer, phase, forMs, awayMs, unwatchedMs, leases } = watch
   if (unwatchedMs > Math.min(forMs / 2, LIMITS.absenceUnwatchedMsMax))

@@ -57,7 +57,7 @@ export function addForward(cli: Cli, program: Command): void {
     .option('--socket <path>', 'open a unix socket for your account instead of a port')
 }
 
-/** A forward lives in the node process, so it must be reopened after the node restarts. */
+/** A forward ends with the node process, so it must be reopened after the node restarts. */
 async function keepOpen(cli: Cli, asked: ForwardRequest): Promise<void> {
   let request = asked
   let wasOpen = false

@@ -36,7 +36,7 @@ export function create(host: Host): FeatureParts<typeof FORWARD_CALLS> {
   }
 }
 
-/** How old the view of another machine's task may be. */
+/** How long the state of another machine's task is cached. */
 const VIEW_AGE_MS = 2000
 
 /** Follows a task submitted on another machine. Reading a stale `record` triggers a refresh, so there is no timer to stop. */

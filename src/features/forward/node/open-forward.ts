@@ -88,7 +88,7 @@ export class OpenForward {
     this.end.reject(error)
   }
 
-  /** The other node has forgotten the forward, because the connection to it has ended. */
+  /** Marks the forward as unregistered, because a peer drops its forwards when the connection ends. */
   disconnected(peer: PeerId): void {
     if (this.knownTo === peer) this.knownTo = undefined
   }

@@ -112,7 +112,7 @@ export class ServedForwards {
 
   private async serve(from: PeerId, stream: Duplex, id: string): Promise<void> {
     const forward = this.open.get(keyOf(from, id))
-    // This node may have started using the port itself. The peer then reopens the forward, and gets that error.
+    // This node may have started listening on the port itself. `unknown` makes the peer reopen the forward, which fails with `forward.node_port`.
     if (forward === undefined || this.refusalOfPort(forward.port) !== undefined)
       return refuseStream(stream, STREAM_STATUS.unknown)
     const { connections, port } = forward

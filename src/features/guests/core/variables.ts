@@ -16,7 +16,7 @@ export const GUEST_DEFAULTS: Variables = {
 
 const WRAPPED = 'POPULI_GUEST_'
 
-/** No program outside the sandbox reads these names, and no other account can read the values. */
+/** Packs each variable under a numbered name that no program outside the sandbox reads. Unlike arguments, variables are hidden from other accounts. */
 export const wrapVariables = (env: Variables): Variables =>
   Object.fromEntries(Object.entries(env).map(([name, value], at) => [`${WRAPPED}${at}`, `${name}=${value}`]))
 

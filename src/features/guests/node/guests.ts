@@ -147,7 +147,7 @@ export class Guests {
   }
 }
 
-/** A container engine cannot hide the abstract sockets of the shared network namespace, or parts of a named path. */
+/** Refuses the task if the desktop's socket or a secret would be exposed: a container engine can hide neither abstract sockets nor parts of a named path. */
 function inConfinedContainer(
   dataDir: string,
   spec: ExecutionSpec,

@@ -9,7 +9,7 @@ import { isAtOrBelow, type MaskedPath, type SandboxBindMount, type SandboxMounts
 
 /** Programs, libraries and their settings. */
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/opt', '/etc', KERNEL_FOLDERS.sysfs]
-/** Often a link into `/run`. */
+/** Mounted separately, because it is often a symlink into `/run`. */
 const RESOLVER = '/etc/resolv.conf'
 /** The first uid of human users. Service accounts are skipped, because their homes are folders such as `/bin`. */
 const FIRST_USER_ID = 1000

@@ -26,7 +26,7 @@ const NAMESPACES = [
   '--cap-drop',
   'ALL',
 ]
-/** Since bubblewrap 0.8. Without it, the kernel still keeps a nested namespace from removing the mounts. */
+/** Available since bubblewrap 0.8. Older versions are safe too, because the kernel keeps a nested namespace from removing the mounts. */
 const NO_NESTING = '--disable-userns'
 
 const FIND_PROGRAM = `command -v "$1" >/dev/null && exec "$@"
@@ -61,7 +61,7 @@ export class Sandbox {
   private readonly isRoot: boolean
   private known: { readonly bwrap: string; readonly options: readonly string[] } | undefined
 
-  /** @param searchPath where bubblewrap is looked for, as in `PATH`. */
+  /** @param searchPath the folders to search for bubblewrap, as in `PATH`. */
   constructor(dataDir: string, searchPath: string, isRoot: boolean) {
     this.isRoot = isRoot
     this.dataDir = dataDir

@@ -46,7 +46,7 @@ function blockerToChoosing(machine: Machine, { on, needs = [] }: Wishes): string
   const blocker = findKeeperBlocker(machine, needs)
   if (blocker !== undefined) return blocker
   if (record?.laptop === true) return 'it has a battery'
-  // The task needs the named machine anyway.
+  // A machine in `--on` may be the keeper even if it sleeps, because the task depends on that machine anyway.
   if (on.includes(name)) return undefined
   if (needs.includes('secrets') && typeof record?.provider === 'string')
     return 'it is rented, and the task has secrets'

@@ -46,7 +46,7 @@ export const handOverSchema = z.object({
       path: text,
       /** The keeper has a snapshot, and not a copy of the folder as in version 0.3. */
       isSnapshot: optional(z.boolean()),
-      /** `resultsFingerprint` of the view that the last download began with, and the outcome of the downloads. */
+      /** The `resultsFingerprint` of the task when the last download began. `home` has the outcome of the downloads. */
       downloaded: optional(text),
       home: homeSchema,
     }),

@@ -60,7 +60,7 @@ interface HandOversInit {
   readonly onMissed?: (keeper: PeerId) => void
   /** Called for an unsent task whose keeper is still unreachable. Returns another keeper, or why the task stays on this machine. */
   readonly reconsider?: (entry: HandOverRecord) => Promise<HandOverRecord['keeper'] | CodedError | undefined>
-  /** The machine has left the mesh for good. */
+  /** Whether the machine has left the mesh permanently. */
   readonly isGone: (peer: PeerId) => boolean
   /** The task, if it is in the journal of this machine. */
   readonly own: (id: TaskId) => Pick<Submission, 'cancel' | 'written'> | undefined
@@ -72,9 +72,9 @@ interface HandOversInit {
   readonly secrets?: Pick<TaskSecrets, 'valuesOf' | 'release'>
   /** Downloads the new results of this task. It may decline, and is then called again. */
   readonly download?: (entry: HandOverRecord) => Promise<void>
-  /** The keeper has reported on these tasks. */
+  /** Called after each sync with a keeper, with the records of its tasks. */
   readonly onReported?: (entries: readonly HandOverRecord[]) => void
-  /** The task has failed without a keeper that could report it. */
+  /** Called when this machine marks a task as failed, because no keeper will report the failure. */
   readonly onFailed?: (task: TaskView) => void
   readonly onForgotten?: (tasks: readonly TaskView[]) => void
 }
@@ -85,9 +85,9 @@ export class HandOvers {
   /** For each keeper, at most one sync round runs and at most one is queued. */
   private readonly rounds = new Map<PeerId, { last: Promise<void>; isWaiting: boolean; atMs: number }>()
   private lastChange: Promise<unknown> = Promise.resolve()
-  /** Up to this time, each keeper has listed all tasks that it has from this machine. */
+  /** For each keeper, the creation time up to which it has reported all tasks of this machine. */
   private readonly listedUntil = new Map<PeerId, number>()
-  /** The progress of transfers. */
+  /** The progress of each task's upload or download. */
   readonly moved = new Map<TaskId, FileTransferProgress>()
   private stopPoll: StopTimer | undefined
   private isRunning = false
@@ -336,7 +336,7 @@ export class HandOvers {
     const [entry, submission] = [this.entries.get(taskId), this.init.own(taskId)]
     if (entry?.state === 'withdrawn') submission?.cancel()
     await submission?.written()
-    // A submitter that has stopped ignores a cancel, so the next start needs the record.
+    // Keep the record if the node is stopping: a stopped submitter ignores the cancel, so it must be repeated after the restart.
     if (entry !== undefined && this.isRunning) await this.entries.remove([entry])
   }
 

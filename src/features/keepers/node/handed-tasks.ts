@@ -114,7 +114,7 @@ export class HandedTasks {
     return handOvers.get(id) ?? handOvers.all().find(hasMember)
   }
 
-  /** A refused task is in the journal by now, and `forward` finds it there. */
+  /** Also works for a task that the keeper has refused, which is found in the local journal. */
   private forward(call: Call, args: unknown[]): Promise<TaskView> {
     return this.init.anywhere.forwarding.forward(call, args) as Promise<TaskView>
   }

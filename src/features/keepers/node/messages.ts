@@ -20,7 +20,7 @@ const word = text.regex(/^\w{1,128}$/)
 export const offerSchema = z.object({
   taskId,
   idempotencyKey: word,
-  /** Its `folder.path` is only the name of the folder. */
+  /** `request.folder.path` holds only the basename of the folder. */
   request: runRequestSchema,
   /** Set if the task has a folder: the folder's id, and the paths of large earlier results that the task needs. `isSnapshot` requires the feature `snapshots`. */
   files: optional(z.object({ workspace: word, wanted: list(text), isSnapshot: optional(z.boolean()) })),

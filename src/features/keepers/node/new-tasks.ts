@@ -213,7 +213,7 @@ export class NewTasks {
         .filter(Boolean)
         .map((name) => core.existing(name)) ?? []
     const isForOthers = on.every((name) => name !== identity.nodeId && registry.peerOf(name) !== undefined)
-    // `--fallback local` means this machine.
+    // A task with `--fallback local` stays here, because at a keeper it would fall back to the keeper instead.
     if (!this.sleeps || !isForOthers || request.fallback === 'local' || request.inside !== undefined)
       return undefined
     if (config.hasPrivateTasks) return 'the tasks of this machine are private'
@@ -379,7 +379,7 @@ export class NewTasks {
     const { after } = scanned?.folderSeen ?? {}
     const { isSnapshot, warnings } = this.promiseOf(keeper, request)
     warnings.push(...(sent?.warnings ?? []))
-    // The task would have found these results on its machine, and the keeper has those of its own tasks.
+    // Earlier results that are not uploaded are still requested if they were made on the `--on` machine, or on the keeper, which has them.
     const isNeeded = ({ madeOn = [] }: { madeOn?: readonly string[] | undefined }): boolean =>
       madeOn.includes(name) || (on !== undefined && madeOn.includes(host.core.existing(on)))
     const inside = (path: string): string =>

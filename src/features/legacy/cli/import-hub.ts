@@ -12,7 +12,7 @@ const NAMES: Readonly<Record<HubItem['kind'], string>> = {
   quarantine: 'quarantines',
 }
 
-/** Items in one request. Each needs a commit, and all of them must be answered well within `controlSilenceMsMax`. */
+/** The number of items per request. Each item needs a Raft commit, and the request must finish well within `controlSilenceMsMax`. */
 const BATCH_ITEMS_MAX = 50
 /** Half of the largest request, because the next item may be as large as all before it. */
 const BATCH_BYTES_MAX = LIMITS.controlRequestBytesMax / 2

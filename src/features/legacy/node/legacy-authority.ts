@@ -27,7 +27,7 @@ import {
 
 /** This timeout covers an election or two, after which the client is told to retry. It must be below `facadeHandlerMsMax`. */
 const TIMEOUT_MS = 6000
-/** Most elections on a LAN take less. */
+/** Most leader elections on a LAN finish within this time. */
 const ELECTION_MS = 1000
 
 type Accepted = Awaited<ReturnType<AuthorityClient['execute']>>['answer']

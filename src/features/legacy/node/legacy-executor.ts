@@ -11,11 +11,11 @@ import { LegacyExecution, type LegacyExecutionParts, type LegacyWorker } from '.
 
 /** The target is passed in the task's environment, because that is the only part of a task that only the executor reads. */
 const VARIABLE = 'POPULI_OLD_WORKER'
-/** The same, for a task that may not run here when its legacy worker is lost. */
+/** Used instead of `VARIABLE` for a task that may not run here when its legacy worker is lost. */
 const ONLY_VARIABLE = 'POPULI_ONLY_OLD_WORKER'
 /** The label with which a legacy worker names the agent whose inbox it reads, as in `VOX_MESH_LABELS=agent=2`. */
 const AGENT_LABEL = /^agent=([0-9]+)$/
-/** Legacy nodes send a heartbeat every 30 seconds. */
+/** Allows three missed heartbeats, which legacy nodes send every 30 seconds. */
 const SILENCE_MS_MAX = 100_000
 /** Number of handed-over tasks that are remembered. An older one would be handed over again. */
 const REMEMBERED_MAX = 1000

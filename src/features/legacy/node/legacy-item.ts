@@ -241,7 +241,7 @@ export class LegacyItem {
   }
 }
 
-/** The authority could not answer, which says nothing about the lease. */
+/** A 5xx error means that the authority could not answer, not that the lease is lost. */
 const isTransient = (thrown: unknown): boolean => toCodedError(thrown).httpStatus >= 500
 
 /**

@@ -15,7 +15,7 @@ import { parseClaimerName, parseLegacyLeaseId } from './legacy-names.ts'
 /** How long to wait for an expired lease to be removed. That takes a moment, unless a new leader must first wait a full TTL. */
 const ENDING_MS = 1500
 const POLL_MS = 50
-/** The leader ends a lease at the expiry time given to its client. This allows for the delay until this node sees that. */
+/** How long to wait for this node's replica to learn that the leader has ended an expired lease. */
 const EXPIRY_MS = 200
 
 interface LegacyLeasesInit {

@@ -41,7 +41,7 @@ export class LegacyWork {
     this.stopPolling = this.init.scheduler.every(POLL_MS, () => this.poll())
   }
 
-  /** A running task continues after the restart of this node, which then takes the row up again. */
+  /** Does not cancel tasks. After a restart, this node finds their envelopes in the inbox again and resumes them. */
   stop(): void {
     this.stopPolling?.()
     this.stopping.abort()

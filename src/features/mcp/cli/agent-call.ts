@@ -9,7 +9,7 @@ import { truncateAgentText } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
 
 export interface AgentCall {
-  /** Its current folder is `rights.root`, and its calls carry the name of the agent. */
+  /** A `Cli` whose working directory is `rights.root`, and whose control calls carry the name of the agent. */
   readonly cli: Cli
   readonly agent: string
   readonly rights: AgentRights

@@ -24,7 +24,7 @@ export function addMcp(cli: Cli, program: Command): void {
     description:
       'The client of the agent starts this command, and talks to it on standard input and output. The agent can see machines and tasks, run commands, and cancel the tasks of agents. It gets no secrets, and uploads only from one folder. Its commands run with the account of the worker, like yours.',
     examples: ['populi mcp --on attic --max-gpus 1', 'populi mcp --read-only'],
-    // Each call looks for the mesh, because `populi dev` may be started after the agent.
+    // Each tool call resolves the mesh again, because `populi dev` may be started after the agent.
     hasOwnMesh: true,
     run: async ({ folder = '.', readOnly = false, on, maxGpus, dataDir, profile }) => {
       const root = realFolder(absolutePath(cli.io, folder))

@@ -80,7 +80,7 @@ function serverOf({ deps: { version }, taskOptions }: Cli, rights: AgentRights, 
   return server
 }
 
-/** The tool checks its arguments itself, so that its errors say what it accepts. */
+/** Publishes the tool's schema without validation by the SDK, because the tool's own errors say which values are accepted. */
 function listed({ input }: Tool): StandardSchemaWithJSON<Given> {
   const schema = () => buildToolJsonSchema(input)
   const validate = (value: unknown) => ({ value: value as Given })

@@ -70,7 +70,7 @@ export async function submitAgentTask(
   return { id: task.taskId, notes: notes.map((notice) => formatForAgent(call.cli, notice)) }
 }
 
-/** Only for a node of version 0.3, which ignores `sessionGpus`. */
+/** Counts the GPUs of unfinished agent tasks. Needed only for a node of version 0.3, which ignores `sessionGpus`. */
 async function gpusOfAgents({ client }: Cli): Promise<number> {
   let sum = 0
   for (const { taskId, endedUnixMs, partOf } of await client.tasks()) {
@@ -96,7 +96,7 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
     ...request,
     name,
     on: resolveAllowedMachine(rights, request.on),
-    // The fallback would run the command on this machine.
+    // A local fallback is dropped, because it would bypass the list of allowed machines.
     fallback: rights.on !== undefined && fallback === 'local' ? undefined : fallback,
     demand: { ...request.demand, session: sessionOf(agent) },
     folder: folder && confined(call, folder, options.projectVariables?.envFile ?? []),

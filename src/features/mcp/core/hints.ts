@@ -37,7 +37,7 @@ interface Ended {
   readonly root: string
 }
 
-/** Models wrongly expect bash, their project folder and its environment. A command line can fail midway and still exit with 0. */
+/** Hints for models that assume bash, their project folder or their environment. The output is checked too, because a command can fail midway and exit with 0. */
 export function shellHints({ command, exitCode = 0, output, hasFolder, root }: Ended): string[] {
   const needsBash =
     /^sh: .*(\b(source|pushd|shopt)|\[\[): not found|^sh: .*(Syntax error: .* unexpected|Bad substitution|Illegal option)/m

@@ -25,10 +25,10 @@ function brokenEnd(bytes: Uint8Array): number {
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: colours and cursor movements begin with the escape character.
 const TERMINAL_CODES = /\x1b\[[0-?]*[ -/]*[@-~]/g
-/** JSON would need six characters for each control character. */
+/** Control characters and invalid UTF-8. They are replaced, because JSON escapes each control character with six characters. */
 const NOT_TEXT = /(?:[^\P{Cc}\t\n\r]|\ufffd)+/gu
 
-/** A progress bar draws its line anew after each carriage return. */
+/** Keeps only the text after the last carriage return, with which progress bars redraw their line. */
 const lastStateOf = (line: string): string => line.slice(line.trimEnd().lastIndexOf('\r') + 1)
 
 interface Page {

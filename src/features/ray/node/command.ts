@@ -11,7 +11,7 @@ const LOAD_LAUNCHER = `import os; exec(os.environ["${RAY_LAUNCHER_VARIABLE}"])`
 /** `NAME run PROGRAM` starts a program in the environment of a project. */
 const RUNNERS = new Set(['uv', 'poetry', 'pdm', 'pipenv', 'pixi', 'conda', 'mamba', 'micromamba'])
 
-/** Takes the Python of the environment that has the program, else of the one that has `ray`. */
+/** Runs the Python that is installed beside the program, or else the Python beside `ray`. */
 const FIND_PYTHON = `python=python3
 for near in ray "$0"; do
   near=$(command -v "$near") && near=$(readlink -f "$near") || continue
@@ -21,7 +21,7 @@ command -v "$python" >/dev/null && exec "$python" "$@"
 echo "populi: this machine has neither ray nor python3 in PATH; install Ray, or start the command with uv run" >&2
 exit 127`
 
-/** Ray's own share for its object store, and the smallest store that it accepts. */
+/** Ray's default fraction of memory for the object store, and the smallest store that Ray accepts. */
 const OBJECT_STORE_SHARE = 0.3
 const OBJECT_STORE_MIB_MIN = 80
 

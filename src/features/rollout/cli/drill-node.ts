@@ -17,7 +17,7 @@ import {
 } from '../../../node/control/index.ts'
 import { OVERVIEW_CALLS } from '../../overview/spec.ts'
 
-/** Only a drill that hangs reaches this time. */
+/** A generous timeout, which only a hung drill reaches. */
 const TIMEOUT_MS = 60_000
 const POLL_MS = 20
 /** The owner's settings, collectors and service manager must not reach the nodes of the drill. */

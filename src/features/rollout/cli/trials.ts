@@ -14,7 +14,7 @@ import { buildProcessGoneCheck } from '../../../os/index.ts'
 import type { TrialView } from '../spec.ts'
 import { type DrillNode, type DrillNodePair, until } from './drill-node.ts'
 
-/** Nodes probe each other every second, and dial a lost neighbour sooner. */
+/** Long enough to see traffic: nodes probe each other every second, and redial a lost neighbour even sooner. */
 const LISTEN_MS = 2500
 /** Messages in flight have arrived after this time. */
 const SETTLE_MS = 500

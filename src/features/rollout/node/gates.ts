@@ -167,7 +167,7 @@ function interrupts({ ended }: Evidence): Finding {
   return cancelsMs.length === 0 ? undefined : cancelTimes(cancelsMs)
 }
 
-/** Too many bad samples are a no-go even before the minimum count is reached, because the missing ones could not change the result. */
+/** Judges a failure rate. With fewer than `min` samples, the verdict is already no-go if further good samples up to `min` could not save it. */
 function shareOfBad(
   tally: FailureTally,
   min: number,

@@ -13,7 +13,7 @@ import type { MachineEvidence } from './gates.ts'
 import { exposedFiles, exposedUrls, readDrill } from './machine-evidence.ts'
 import { Rollout } from './rollout.ts'
 
-/** A shorter token could match an ordinary word in an event. */
+/** Events are searched only for tokens of at least this length, because a shorter token could match an ordinary word. */
 const SECRET_CHARS_MIN = 12
 
 export function create(host: Host): FeatureParts<typeof ROLLOUT_CALLS> {

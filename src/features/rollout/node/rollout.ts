@@ -48,7 +48,7 @@ import {
 } from './statistics.ts'
 
 const TASK_ENDS: ReadonlySet<string> = new Set(['task:completed', 'task:failed', 'task:cancelled'])
-/** Rules fire and phones reconnect so rarely that one week has too few samples. */
+/** Evidence covers four weeks, because rules fire and phones reconnect too rarely for one week to have enough samples. */
 const EVIDENCE_MS = 4 * WEEK_MS
 
 interface RolloutInit extends StagesInit {

@@ -19,7 +19,7 @@ const MAC_REPEATS = 16
 /** Networks with a longer prefix are point-to-point links, and have no broadcast address. */
 const PREFIX_MAX = 30
 
-/** Tunnels have the hardware address zero. */
+/** Whether a magic packet can reach the card. Tunnels are recognised by their all-zero MAC address. */
 export const isUsable = ({ mac, cidr }: WakeCard): boolean =>
   MAC.test(mac) && mac !== '00:00:00:00:00:00' && subnetOf(cidr) !== undefined
 

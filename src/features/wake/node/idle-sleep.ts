@@ -26,7 +26,7 @@ export class IdleSleep {
     this.idleMs = idleMs
     events.listen((event) => this.heard(event))
     node.rpc.handle(CONFIRM_AWAKE, ({ wasPacketSent }) => {
-      // The request may arrive before the node has noticed its own resume.
+      // Forces the check for a recent suspend, because the request may arrive before the node has noticed its own resume.
       node.absences.recentMs()
       if (wasPacketSent) this.timer.packetReported(clock.now())
       if (!this.isPolling) this.pollLater()
@@ -74,7 +74,7 @@ export class IdleSleep {
     const { clock, system, events, registry, self, node } = this.context
     if (this.idleMs() === 0) this.problem = undefined
     if (this.idleMs() === 0 || this.hasWork() || (await system.isAnyoneLoggedIn())) return this.countUse(0)
-    // A resume that was not noticed yet must not be taken for idle time.
+    // Forces the check for a recent suspend, so that time spent asleep does not count as idle time.
     node.absences.recentMs()
     const ms = this.idleMs()
     if (!this.timer.isDue(clock.now(), ms)) return

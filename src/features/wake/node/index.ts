@@ -29,7 +29,7 @@ function save({ dataDir, readConfig }: Host, { wakeable, sleepWhenIdleMs: ms }: 
   return settingsOf(readConfig(), WAKE_SETTINGS)
 }
 
-/** `formatDuration` drops all but the two largest units. */
+/** Falls back to milliseconds if `formatDuration`, which keeps only the two largest units, would lose precision. */
 function idleText(ms: number): string {
   if (ms === 0) return 'off'
   return idleKind.read(formatDuration(ms)) === ms ? formatDuration(ms) : `${ms} ms`

@@ -50,7 +50,7 @@ export class WakeableTable {
   }
 }
 
-/** The fields that placement reads, as on an idle machine, so that starting or ending a task causes no disk write. */
+/** Reduces a record to the fields that placement reads, with the values of an idle machine. Starting or ending a task then causes no disk write. */
 function withoutWork(record: NodeRecord): NodeRecord {
   const { id, version, features, wake_cards, capabilities, gpus, amd_gpus, functions, path_names } = record
   const { remote_execute, remote_off, lending, fleet_role, provider } = record

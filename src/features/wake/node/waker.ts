@@ -12,7 +12,7 @@ import { CONFIRM_AWAKE } from './messages.ts'
 import type { PacketSender } from './packet-sender.ts'
 import type { WakeableTable } from './wakeable-table.ts'
 
-/** UDP may lose a packet, and a machine that is still shutting down ignores it. */
+/** The magic packet is repeated, because UDP may lose it, and a machine that is still shutting down ignores it. */
 const PACKETS_AT_MS = [0, 5000, 20_000, 60_000]
 const POLL_MS = 250
 const CONFIRM_TIMEOUT_MS = 2000
