@@ -72,8 +72,8 @@ export class TaskCallForwarder {
   /** Makes a call about a task that is not in this node's journal. */
   forward(call: Call, args: unknown[]): Promise<unknown> {
     if (call.route === CORE_CALLS.logs.route) return this.logs(args)
-    if (call.route !== CORE_CALLS.wait.route) return this.once(call, args)
-    return this.again(args[1] as AbortSignal, (onFound) => this.once(call, args, onFound))
+    if (call.route !== CORE_CALLS.wait.route) return this.locateAndCall(call, args)
+    return this.retryWhileMoving(args[1] as AbortSignal, (onFound) => this.locateAndCall(call, args, onFound))
   }
 
   /** Makes the call on `peer`, without checking that `peer` has the task. */
@@ -115,7 +115,7 @@ export class TaskCallForwarder {
     return this.known.answer(call, args, 'other machine')
   }
 
-  private async once(call: Call, args: unknown[], onFound?: () => void): Promise<unknown> {
+  private async locateAndCall(call: Call, args: unknown[], onFound?: () => void): Promise<unknown> {
     const taskId = args[0] as TaskId
     const { holder, unasked } = await this.mesh.locate(taskId)
     if (holder === undefined) {
@@ -131,7 +131,7 @@ export class TaskCallForwarder {
   /** Tracks the log position, so that a follower gets each byte once while its source switches between submitter and worker. */
   private logs([id, asked, report, signal]: unknown[]): Promise<unknown> {
     const request = asked as LogRequest
-    if (!request.follow) return this.once(CORE_CALLS.logs, [id, asked, report, signal])
+    if (!request.follow) return this.locateAndCall(CORE_CALLS.logs, [id, asked, report, signal])
     let from: number | undefined
     const counted: Report<LogEvent> = async (event) => {
       if (event.type === 'missing' && event.position !== undefined) from = event.position
@@ -140,14 +140,14 @@ export class TaskCallForwarder {
         await (report as Report<LogEvent>)(event)
       }
     }
-    return this.again(signal as AbortSignal, (onFound) => {
+    return this.retryWhileMoving(signal as AbortSignal, (onFound) => {
       const rest = { ...request, tellsPosition: true, tail: from === undefined ? request.tail : { from } }
-      return this.once(CORE_CALLS.logs, [id, rest, counted, signal], onFound)
+      return this.locateAndCall(CORE_CALLS.logs, [id, rest, counted, signal], onFound)
     })
   }
 
   /** Retries an interrupted call. Fails at once if the task was never found. */
-  private async again(
+  private async retryWhileMoving(
     signal: AbortSignal,
     attempt: (onFound: () => void) => Promise<unknown>,
   ): Promise<unknown> {
@@ -162,8 +162,8 @@ export class TaskCallForwarder {
       } catch (thrown) {
         const error = toCodedError(thrown)
         if (isFound) lostAt = scheduler.now()
-        const isPatient = lostAt !== undefined && scheduler.now() - lostAt < LIMITS.taskLostMsMax
-        if (signal.aborted || !isPatient || !isMoved(error)) throw thrown
+        const isWithinTimeout = lostAt !== undefined && scheduler.now() - lostAt < LIMITS.taskLostMsMax
+        if (signal.aborted || !isWithinTimeout || !isMoved(error)) throw thrown
       }
       await sleep(scheduler, SEARCH_AGAIN_MS)
     }

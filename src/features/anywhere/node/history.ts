@@ -62,7 +62,7 @@ export class History {
   /** Replaces existing tasks with the same id. */
   add(tasks: readonly TaskView[]): void {
     if (tasks.length === 0) return
-    this.use(true, (database) => {
+    this.withDatabase(true, (database) => {
       database.exec('BEGIN')
       insert(database, tasks)
       this.untrimmed += tasks.length
@@ -79,14 +79,14 @@ export class History {
   search(query: TaskQuery, id?: TaskId): Page {
     const since = Math.max(query.sinceUnixMs ?? 0, this.init.clock.wall() - LIMITS.historyKeptMs)
     const tasks: TaskView[] = []
-    this.use(false, (database) => {
+    this.withDatabase(false, (database) => {
       // Drop states that no row has. Otherwise every listing's query for unfinished tasks would scan the whole table.
       const hasState = database.prepare('SELECT 1 FROM tasks WHERE state = ? LIMIT 1')
       const states = query.states?.filter((state) => hasState.get(state) !== undefined)
       if (states?.length === 0) return
-      const { sql, values } = selection({ ...query, states }, since, id)
+      const { sql, values } = buildSelect({ ...query, states }, since, id)
       const view = database.prepare('SELECT json FROM views WHERE key = ?')
-      for (const { key = null } of withKeys(database, sql).iterate(...values)) {
+      for (const { key = null } of prepareWithBigInts(database, sql).iterate(...values)) {
         const { data: task } = taskSchema.safeParse(JSON.parse(String(view.get(key)?.['json'])))
         if (task === undefined || !matchesTaskQuery(task, query)) continue
         // Read all tasks of the last millisecond, because keys within one millisecond are not in list order.
@@ -114,7 +114,7 @@ export class History {
     this.untrimmed = 0
   }
 
-  private use(creates: boolean, work: (database: DatabaseSync) => void): void {
+  private withDatabase(creates: boolean, work: (database: DatabaseSync) => void): void {
     const { path, logger } = this.init
     try {
       if (this.database === undefined) {
@@ -134,7 +134,7 @@ export class History {
 }
 
 /** Reads keys as bigints, because from the year 2039 they do not fit into a `number`. */
-function withKeys(database: DatabaseSync, sql: string): StatementSync {
+function prepareWithBigInts(database: DatabaseSync, sql: string): StatementSync {
   const statement = database.prepare(sql)
   statement.setReadBigInts(true)
   return statement
@@ -153,7 +153,7 @@ function moveDamagedFile(path: string): void {
 
 function insert(database: DatabaseSync, tasks: readonly TaskView[]): void {
   const remove = database.prepare('DELETE FROM tasks WHERE id = ?')
-  const nextKey = withKeys(
+  const nextKey = prepareWithBigInts(
     database,
     'SELECT coalesce(max(key) + 1, :first) AS key FROM tasks WHERE key >= :first AND key < :end',
   )
@@ -177,7 +177,7 @@ function insert(database: DatabaseSync, tasks: readonly TaskView[]): void {
 }
 
 /** Builds the SQL that preselects rows. `matchesTaskQuery` applies the exact filter. */
-function selection(query: TaskQuery, since: number, id?: TaskId): { sql: string; values: SQLInputValue[] } {
+function buildSelect(query: TaskQuery, since: number, id?: TaskId): { sql: string; values: SQLInputValue[] } {
   const { states, name, idPrefix, node, partOf, members, before } = query
   const isFolded = partOf === undefined && members !== 'all'
   const indexed = isFolded ? wordsOf(query).filter((word) => [...word].length >= INDEXED_CHARS_MIN) : []

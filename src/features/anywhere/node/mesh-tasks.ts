@@ -61,7 +61,10 @@ export class MeshTasks {
     node.rpc.handle(LIST, (query, from) => {
       this.refuseBarred(from)
       const { tasks, next } = this.known.list(query, 'other machine')
-      return { ...fitting({ tasks: tasks.map(abridgeTaskView), next }), isPrivate: config.hasPrivateTasks }
+      return {
+        ...shrinkToSizeLimit({ tasks: tasks.map(abridgeTaskView), next }),
+        isPrivate: config.hasPrivateTasks,
+      }
     })
     node.rpc.handle(LOCATE, ({ taskId }, from) => {
       this.refuseBarred(from)
@@ -146,8 +149,8 @@ export class MeshTasks {
   }
 }
 
-function fitting(page: Page): Page {
+function shrinkToSizeLimit(page: Page): Page {
   const { length } = page.tasks
   if (length <= 1 || Buffer.byteLength(toJson(page)) <= LIMITS.taskPageBytesMax) return page
-  return fitting(mergeTaskPages([page], Math.floor(length / 2)))
+  return shrinkToSizeLimit(mergeTaskPages([page], Math.floor(length / 2)))
 }

@@ -72,13 +72,13 @@ export class Artifacts {
   readonly outbox: Outbox
   private readonly events: EventSink
   private readonly node: NodeParts
-  private readonly kept: ArtifactStore
+  private readonly store: ArtifactStore
 
   constructor(init: ArtifactsInit, node: NodeParts) {
     this.events = init.events
     this.node = node
     const known = (): ReadonlySet<string> => new Set(node.submitter.records().map((task) => task.taskId))
-    this.kept = new ArtifactStore(join(init.dataDir, 'artifacts'), known)
+    this.store = new ArtifactStore(join(init.dataDir, 'artifacts'), known)
     this.outbox = new Outbox({
       ...init,
       folder: join(init.dataDir, 'artifacts-out'),
@@ -86,7 +86,7 @@ export class Artifacts {
         peer === init.identity.peerId || (node.canReach(peer) && node.features.knows(peer, 'artifacts')),
       send: async (to, execution, piece) =>
         void (await node.rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)),
-      lost: (submitter, execution) => this.lost(submitter, execution, 'net.peer_unreachable'),
+      lost: (submitter, execution) => this.recordLoss(submitter, execution, 'net.peer_unreachable'),
     })
   }
 
@@ -108,10 +108,10 @@ export class Artifacts {
     }
     const { record } = this.node.submitter.find(id).task
     const missing = fetches ? await this.fetch(record) : undefined
-    if (add !== undefined) await this.kept.put(id, await piecesToAdd(add))
+    if (add !== undefined) await this.store.put(id, await piecesToAdd(add))
     if (piece !== undefined)
-      await this.kept.put(id, [{ ...piece, bytes: Buffer.from(piece.base64, 'base64') }])
-    const { artifacts, trouble = missing } = await this.kept.list(id)
+      await this.store.put(id, [{ ...piece, bytes: Buffer.from(piece.base64, 'base64') }])
+    const { artifacts, trouble = missing } = await this.store.list(id)
     return { artifacts, trouble }
   }
 
@@ -127,7 +127,7 @@ export class Artifacts {
   }
 
   countTasks(): Promise<number> {
-    return this.kept.countTasks()
+    return this.store.countTasks()
   }
 
   /** @returns why artifacts may be missing. */
@@ -147,13 +147,13 @@ export class Artifacts {
     const { attempt } = this.node.submitter.find(id).task.record
     if (attempt?.peer !== from || executionIdOf({ ...attempt, taskId: id }) !== execution)
       throw new CodedError('task.unknown', { taskId: id })
-    await this.kept.put(id, [piece]).catch((thrown: unknown) => {
-      if (toCodedError(thrown).code === 'limit.exceeded') this.lost(from, execution, 'limit.exceeded')
+    await this.store.put(id, [piece]).catch((thrown: unknown) => {
+      if (toCodedError(thrown).code === 'limit.exceeded') this.recordLoss(from, execution, 'limit.exceeded')
       throw thrown
     })
   }
 
-  private lost(other: PeerId, execution: string, reason: string): void {
+  private recordLoss(other: PeerId, execution: string, reason: string): void {
     const node = this.node.orders.nameOf(other)
     this.events.record({
       kind: 'task',

@@ -20,8 +20,9 @@ interface Options {
   readonly yes?: true
 }
 
-const asking = (cli: Cli, use: 'seal' | 'open', file: string | undefined) => async (): Promise<string> =>
-  (await import('./passphrase.ts')).readBackupPassphrase(cli, use, file)
+const passphraseReader =
+  (cli: Cli, use: 'seal' | 'open', file: string | undefined) => async (): Promise<string> =>
+    (await import('./passphrase.ts')).readBackupPassphrase(cli, use, file)
 
 export function addBackup(cli: Cli, program: Command): void {
   addCommand<Options>(cli, program, 'backup', {
@@ -39,7 +40,7 @@ export function addBackup(cli: Cli, program: Command): void {
       const summary = await writeBackup(absolutePath(cli.io, file), {
         dataDir: cli.dataDir,
         copy: () => meshState(cli),
-        passphrase: asking(cli, 'seal', passphraseFile),
+        passphrase: passphraseReader(cli, 'seal', passphraseFile),
       })
       const advice =
         'Keep the file on another disk. Together with its passphrase, it gives full control of the mesh.'
@@ -59,7 +60,10 @@ export function addRestore(cli: Cli, program: Command): void {
     examples: ['populi restore /mnt/usb/mesh.backup', 'populi restore --check mesh.backup'],
     run: async ({ passphraseFile, check, yes }, [file = '']) => {
       const { readBackup } = await import('../file/index.ts')
-      const backup = await readBackup(absolutePath(cli.io, file), asking(cli, 'open', passphraseFile))
+      const backup = await readBackup(
+        absolutePath(cli.io, file),
+        passphraseReader(cli, 'open', passphraseFile),
+      )
       const { summary } = backup
       if (check) return cli.answer(summary, () => `${summaryText(cli, summary)}The backup is complete.\n`)
       if (!cli.json) await cli.say('Looking for the machines of the mesh.\n')

@@ -27,16 +27,16 @@ interface Survivors {
 /** @throws CodedError `backup.original_runs`, `backup.mesh_lives` */
 export async function findSurvivors(backup: Backup): Promise<Survivors> {
   const { mesh } = backup
-  const answering = await withoutAdmins(mesh, [mesh.self, ...mesh.others])
+  const answering = await probeAndRefuseAdmins(mesh, [mesh.self, ...mesh.others])
   if (answering.length === 0) return { answering, newer: [] }
   // The backup's key is used only now that the original machine is known to be down. Otherwise this process could take over its connections.
   const { newer, located } = await askSurvivors(backup, answering)
-  await withoutAdmins(mesh, located)
+  await probeAndRefuseAdmins(mesh, located)
   return { answering, newer }
 }
 
 /** Returns the machines that answer. Throws if one is an admin, because it has newer state than the backup and may be a voter. */
-async function withoutAdmins(
+async function probeAndRefuseAdmins(
   { scopeId, self }: MeshCopy,
   machines: readonly Machine[],
 ): Promise<readonly Machine[]> {
@@ -74,7 +74,9 @@ async function askSurvivors(
   try {
     await network.start()
     await connected.promise
-    const told = await Promise.all(network.connectedPeers().map((peer) => newerAt(peer, rpc, mesh)))
+    const told = await Promise.all(
+      network.connectedPeers().map((peer) => fetchNewerMachines(peer, rpc, mesh)),
+    )
     const newer = [...new Map(told.flat().map((machine) => [machine.peer, machine])).values()]
     const signal = AbortSignal.timeout(LIMITS.restoreAnswerMsMax)
     const located = [...mesh.others, ...newer]
@@ -89,7 +91,7 @@ async function askSurvivors(
 
 const ROSTER_TIMEOUT_MS = 5000
 
-async function newerAt(witness: PeerId, rpc: Rpc, mesh: MeshCopy): Promise<readonly Machine[]> {
+async function fetchNewerMachines(witness: PeerId, rpc: Rpc, mesh: MeshCopy): Promise<readonly Machine[]> {
   const known = [mesh.self, ...mesh.others].map(({ peer }) => peer)
   const { entries } = await rpc.request(witness, LIST_ROSTER, { known, withTold: true }, ROSTER_TIMEOUT_MS)
   return entries.map((entry) => {

@@ -26,11 +26,11 @@ export function pathFindings(facts: DoctorFacts): readonly Finding[] {
   return [
     ...captured.filter((one) => one !== undefined),
     ...longMessagesLost(pairs),
-    ...connections(
+    ...connectionFindings(
       facts,
       pairs.filter((pair, at) => isRunning(pair) && captured[at] === undefined),
     ),
-    ...pairs.flatMap((pair) => (isRunning(pair) ? [] : absence(facts, pair))),
+    ...pairs.flatMap((pair) => (isRunning(pair) ? [] : notRunningFindings(facts, pair))),
     ...pairs.flatMap((pair) => relay(facts, pair)),
   ]
 }
@@ -80,7 +80,7 @@ const blockedAmong = (trials: readonly AddressTrialView[]): readonly AddressTria
   trials.filter(({ isNear, isGuess, outcome }) => isNear && isGuess !== true && FAILED.has(outcome))
 
 /** Two machines in one network should reach each other there in both directions. */
-function connections(facts: DoctorFacts, pairs: readonly MachinePair[]): readonly Finding[] {
+function connectionFindings(facts: DoctorFacts, pairs: readonly MachinePair[]): readonly Finding[] {
   const blockedPairs = pairs.flatMap((pair): readonly BlockedPair[] => {
     // Without an answer from the peer, a laptop cannot know whether both are on the same network.
     if (mayBeOnOtherNetwork(facts, pair)) return []
@@ -95,7 +95,7 @@ function connections(facts: DoctorFacts, pairs: readonly MachinePair[]): readonl
   return [
     ...apart.map((one) => apartFinding(facts, one)),
     ...oneWay.flatMap(({ pair, there }) =>
-      there === undefined ? [] : [blocked(facts, pair, pair.self, barriersThere(pair), there)],
+      there === undefined ? [] : [blockedFinding(facts, pair, pair.self, barriersThere(pair), there)],
     ),
     ...blockedHere(facts, oneWay),
   ]
@@ -166,10 +166,10 @@ function blockedHere(facts: DoctorFacts, oneWay: readonly BlockedPair[]): readon
   const [first] = kept
   if (first?.back === undefined) return []
   const from = joinWithAnd(kept.map(({ pair }) => pair.member.node))
-  return [blocked(facts, first.pair, from, barriersHere(facts), first.back)]
+  return [blockedFinding(facts, first.pair, from, barriersHere(facts), first.back)]
 }
 
-function blocked(
+function blockedFinding(
   facts: DoctorFacts,
   pair: MachinePair,
   from: string,
@@ -197,7 +197,7 @@ function consequenceOf(
 }
 
 /** A machine that is off is reported only if the user asks about that machine. */
-function absence(facts: DoctorFacts, pair: MachinePair): readonly Finding[] {
+function notRunningFindings(facts: DoctorFacts, pair: MachinePair): readonly Finding[] {
   const { about, status } = facts
   const { member, view } = pair
   const { node } = member
@@ -238,7 +238,7 @@ function unreachedInTailnet(facts: DoctorFacts, pair: MachinePair): Finding | un
   if (trial.outcome === 'refused')
     return finding(node, 'tailscale.not_listening', { node, address: addressOf(trial) })
   if (trial.outcome !== 'silent') return undefined
-  return blocked(facts, pair, pair.self, barriersThere(pair), trial)
+  return blockedFinding(facts, pair, pair.self, barriersThere(pair), trial)
 }
 
 export const isThisMachineLaptop = ({ nodes }: DoctorFacts): boolean =>

@@ -119,11 +119,11 @@ async function examine(
     tryGuesses(host, peer),
     isTooOld ? undefined : callBacks.ask(peer).catch(ignoreCoded),
   ])
-  const there = [...announced, ...guessed].map((trial) => judged(trial, answer?.macs))
+  const there = [...announced, ...guessed].map((trial) => classifyProbe(trial, answer?.macs))
   const back = answer && {
     ...answer,
     macs: undefined,
-    trials: answer.trials.map((trial) => judged(trial, localMacAddresses())),
+    trials: answer.trials.map((trial) => classifyProbe(trial, localMacAddresses())),
   }
   // Machine details are requested only over a healthy connection: the long answer could block one that loses long messages.
   const isHealthy =
@@ -133,7 +133,10 @@ async function examine(
 }
 
 /** Clears `isNear` if an unrelated machine has the probed address, as in another network with the same subnet. @param macs the MAC addresses of the intended machine. */
-function judged({ mac, ...trial }: AddressTrialView, macs: readonly string[] | undefined): AddressTrialView {
+function classifyProbe(
+  { mac, ...trial }: AddressTrialView,
+  macs: readonly string[] | undefined,
+): AddressTrialView {
   const isStranger = mac !== undefined && macs?.includes(mac) === false
   return {
     ...trial,

@@ -25,7 +25,7 @@ export class Absentee {
   constructor(init: AbsenteeInit, observer: Pick<Observer, 'watched'>) {
     const { self, registry, ownAbsence, audit } = init
     this.init = init
-    init.node.rpc.handle(GET_ABSENTEE_STATE, () => this.whereabouts())
+    init.node.rpc.handle(GET_ABSENTEE_STATE, () => this.currentState())
     init.node.rpc.handle(LEAVE, async ({ forMs }, from) => {
       if (observer.watched !== undefined)
         throw new CodedError('absence.under_way', { node: observer.watched })
@@ -37,7 +37,7 @@ export class Absentee {
     })
   }
 
-  private async whereabouts(): Promise<AbsenteeState> {
+  private async currentState(): Promise<AbsenteeState> {
     const { ownAbsence, clock, node } = this.init
     if (ownAbsence.present !== undefined) return { state: ownAbsence.isCut ? 'cut' : 'leaving' }
     const { fromUnixMs = clock.wall(), backUnixMs = clock.wall() } = ownAbsence.stay ?? {}

@@ -28,7 +28,7 @@ export class Dependents {
   constructor(init: LocalNeedsContext) {
     this.init = init
     init.node.rpc.handle(NEEDS, async (subject) => {
-      const all = presented(await collectLocalNeeds(init, subject))
+      const all = sortAndTruncate(await collectLocalNeeds(init, subject))
       const needs = all.slice(0, LIMITS.fleetNeedsMax)
       return { needs, more: all.length - needs.length }
     })
@@ -41,7 +41,7 @@ export class Dependents {
       this.told(subject),
       init.schedules().ask({ does: 'list' }),
     ])
-    const needs = presented([
+    const needs = sortAndTruncate([
       ...needsForVote(init, subject),
       ...schedules.flatMap((schedule) => needsForSchedule(subject, schedule)),
       ...told.needs,
@@ -81,7 +81,7 @@ export class Dependents {
 }
 
 /** Urgent needs come first, so that a truncated list still has them. */
-const presented = (needs: readonly Need[]): readonly Need[] =>
+const sortAndTruncate = (needs: readonly Need[]): readonly Need[] =>
   needs
     .toSorted((one, other) => Number(other.when === 'off') - Number(one.when === 'off'))
     .map((need) => ({

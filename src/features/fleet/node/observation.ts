@@ -40,7 +40,7 @@ export class Observation {
   /** @returns whether the evidence should be saved. */
   async poll(): Promise<boolean> {
     if (this.watch.phase === 'returning') return this.awaitReturn()
-    const state = (await this.whereabouts())?.state
+    const state = (await this.askAbsenteeState())?.state
     this.count()
     const { node, awayMs, forMs } = this.watch
     if (state === 'cut') this.reportProblem('connections', `${node} could be reached while it was away`)
@@ -74,7 +74,7 @@ export class Observation {
   }
 
   private async awaitReturn(): Promise<boolean> {
-    const answer = await this.whereabouts()
+    const answer = await this.askAbsenteeState()
     const isLate = this.passedMs > this.watch.forMs + returnMsMax(this.watch)
     // A late return fails only after several polls, because an observer that has just restarted needs time to connect.
     this.latePolls = isLate && answer?.state !== 'back' ? this.latePolls + 1 : 0
@@ -83,7 +83,7 @@ export class Observation {
     return true
   }
 
-  private async whereabouts(): Promise<AbsenteeState | undefined> {
+  private async askAbsenteeState(): Promise<AbsenteeState | undefined> {
     const { peer } = this.watch
     const { node } = this.init
     return node.canReach(peer)

@@ -37,7 +37,7 @@ export function verdictOf(watch: ObservedAbsence): AbsenceView {
   const failures = [
     ...watch.troubles.map((one) => one.text),
     ...gapsOf(watch),
-    ...(phase === 'over' ? againstReturn(watch) : []),
+    ...(phase === 'over' ? returnFailures(watch) : []),
   ]
   return {
     node,
@@ -62,7 +62,7 @@ function gapsOf(watch: ObservedAbsence): readonly string[] {
   return leases.asked === 0 ? ['no trial lease was asked for'] : []
 }
 
-function againstReturn({ node, back, forMs }: ObservedAbsence): readonly string[] {
+function returnFailures({ node, back, forMs }: ObservedAbsence): readonly string[] {
   if (back === undefined)
     return [`${node} has not come back within ${formatDuration(returnMsMax({ forMs }))}`]
   return back.tookMs === undefined

@@ -60,7 +60,7 @@ export class OpenForward {
   async run(signal: AbortSignal): Promise<void> {
     const { request, scheduler } = this.init
     const { taskId, peer } = this.init.target()
-    const problem = peer === undefined ? 'task_not_running' : await this.introduce(peer).catch(unreachableOr)
+    const problem = peer === undefined ? 'task_not_running' : await this.registerAt(peer).catch(unreachableOr)
     const listener = await this.listen()
     this.localPort = listener.port
     const stop = (): void => this.end.resolve()
@@ -134,7 +134,7 @@ export class OpenForward {
   }
 
   /** Opens the forward at the other node. */
-  private async introduce(peer: PeerId): Promise<'nothing_listens' | undefined> {
+  private async registerAt(peer: PeerId): Promise<'nothing_listens' | undefined> {
     const { transport, rpc, request, isTooOld, nameOf } = this.init
     const refusal = this.refusal(peer, false)
     if (refusal !== undefined) throw refusal
@@ -178,7 +178,7 @@ export class OpenForward {
   private async dialOnce(): Promise<Duplex | ForwardProblem | undefined> {
     const { peer } = this.init.target()
     if (peer === undefined) return 'task_not_running'
-    if (this.knownTo !== peer) await this.introduce(peer)
+    if (this.knownTo !== peer) await this.registerAt(peer)
     const signal = AbortSignal.any([this.ending.signal, AbortSignal.timeout(TIMEOUT_MS)])
     const stream = await this.init.streams.open(peer, signal).catch((cause: CodedError) => {
       throw cause.code === 'net.peer_unreachable'

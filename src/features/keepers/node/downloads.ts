@@ -84,12 +84,12 @@ export class Downloads {
         )
         this.failedAt.delete(path)
         // Results can arrive before the keeper has reported them, so conflicts are recorded on every unfinished task.
-        const isTold = (one: HandOverRecord): boolean =>
+        const isAffected = (one: HandOverRecord): boolean =>
           one.taskId === taskId ||
           hasNewResults(one) ||
           (one.state === 'kept' && (home.beside.length > 0 || home.merged !== undefined))
         for (const entry of entries) {
-          if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isTold(entry)) continue
+          if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isAffected(entry)) continue
           const earlier = entry.folder?.home
           const beside = [...(earlier?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
           const merged = [...new Set([...(earlier?.merged ?? []), ...(home.merged ?? [])])]

@@ -81,7 +81,7 @@ export class HandedTasks {
   ): Promise<unknown> | undefined {
     switch (call.route) {
       case CORE_CALLS.task.route:
-        return this.forward(call, args).then((view) => this.seen(id, view))
+        return this.forward(call, args).then((view) => this.toLocalView(id, view))
       case CORE_CALLS.wait.route:
         return this.wait(id, args[1] as AbortSignal)
       case CORE_CALLS.cancel.route:
@@ -119,7 +119,7 @@ export class HandedTasks {
     return this.init.anywhere.forwarding.forward(call, args) as Promise<TaskView>
   }
 
-  private seen(id: TaskId, view: TaskView): TaskView {
+  private toLocalView(id: TaskId, view: TaskView): TaskView {
     const entry = this.findHandOver(id)
     return entry === undefined || view.source === 'note' ? view : toLocalTaskView(entry, view)
   }
@@ -127,7 +127,7 @@ export class HandedTasks {
   private async withResults(id: TaskId, view: TaskView, signal?: AbortSignal): Promise<TaskView> {
     const { handOvers, downloads } = this.init
     const keeper = view.source === undefined ? this.findHandOver(id)?.keeper.peer : undefined
-    if (keeper === undefined) return this.seen(id, view)
+    if (keeper === undefined) return this.toLocalView(id, view)
     await handOvers.sync(keeper)
     for (
       let entry = this.findHandOver(id);
@@ -183,7 +183,7 @@ export class HandedTasks {
           task: { ...now.task, state, endedUnixMs, error, node },
         }))
       }
-      return this.seen(id, view)
+      return this.toLocalView(id, view)
     } catch (thrown) {
       const isAway = /^(net\.|task\.(submitter_away|cancel_pending))/.test(toCodedError(thrown).code)
       const isPendingAtKeeper = !wasUnanswered && toCodedError(thrown).code === 'task.cancel_pending'
@@ -211,11 +211,11 @@ export class HandedTasks {
     const { host, downloads } = this.init
     const { keeper, folder } = entry
     const isThere = machineOf(host, keeper.peer).isThere
-    const repeated = await this.repeated(id, entry, onlyFailed)
+    const repeated = await this.fetchRetryRequest(id, entry, onlyFailed)
     // The new task starts with the results and checkpoints of the old one.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {
-      ...this.typedAs(repeated, id, folder?.path),
+      ...this.matchStoredRequest(repeated, id, folder?.path),
       after: undefined,
       deadlineUnixMs: undefined,
       awaitsStart: false,
@@ -227,7 +227,7 @@ export class HandedTasks {
   }
 
   /** The new task may run here, so its command must come from a locally stored request. The keeper only selects the request and the array members. */
-  private typedAs(repeated: RunRequest, taskId: TaskId, folder: string | undefined): RunRequest {
+  private matchStoredRequest(repeated: RunRequest, taskId: TaskId, folder: string | undefined): RunRequest {
     const { name, array, env } = repeated
     const index = /^\d+$/.test(env[INDEX] ?? '') ? { [INDEX]: env[INDEX] ?? '' } : {}
     const commandOf = ({ argv, cwd, env: own, secrets = {} }: RunRequest): unknown => [
@@ -249,7 +249,11 @@ export class HandedTasks {
   }
 
   /** Only the keeper knows how each array member ended. Without the keeper, only the whole task can be retried, from its original request. */
-  private async repeated(id: TaskId, entry: HandOverRecord, onlyFailed: boolean): Promise<RunRequest> {
+  private async fetchRetryRequest(
+    id: TaskId,
+    entry: HandOverRecord,
+    onlyFailed: boolean,
+  ): Promise<RunRequest> {
     const { keeper, task, state, request } = entry
     const asTyped = state === 'over' && id === entry.taskId ? request : undefined
     // In these cases the task was ended by this machine, not by the keeper.

@@ -74,7 +74,7 @@ export class NewTasks {
   readonly refusals = new Map<TaskId, CodedError | undefined>()
 
   /** The start and end of the period in which tasks have waited for a keeper while another machine was reachable. */
-  private accompaniedAt = 0
+  private waitBeganAt = 0
   private consideredAt = Number.NEGATIVE_INFINITY
 
   constructor(init: NewTasksInit) {
@@ -221,7 +221,7 @@ export class NewTasks {
     if (blocker !== undefined) return blocker
     // A later `populi run --queue` has to find the tasks of its session here.
     if (session !== undefined) return 'a session stays on its machine without --keeper'
-    const { fits, startsHere, isAlone } = await this.prospects(request)
+    const { fits, startsHere, isAlone } = await this.previewPlacement(request)
     if (!fits) return undefined
     const isRelated = (entry: HandOverRecord): boolean =>
       entry.state !== 'over' && folder !== undefined && entry.folder?.path === folder.path
@@ -263,15 +263,15 @@ export class NewTasks {
       return { peer: next.peer, name: next.name }
     // Wait a while, because machines that come back together are discovered one at a time.
     const now = host.scheduler.now()
-    if (now - this.consideredAt > RETURN_MS) this.accompaniedAt = now
+    if (now - this.consideredAt > RETURN_MS) this.waitBeganAt = now
     this.consideredAt = now
-    return this.consideredAt - this.accompaniedAt < RETURN_MS
+    return this.consideredAt - this.waitBeganAt < RETURN_MS
       ? undefined
       : new CodedError('keeper.unfit', { node: keeper.name, why: 'it is out of reach' })
   }
 
   /** `fits`: another machine can run the task, now or later. False for a single task that would start here immediately. */
-  private async prospects(
+  private async previewPlacement(
     request: RunRequest,
   ): Promise<{ fits: boolean; startsHere: boolean; isAlone: boolean }> {
     const { control, identity } = this.init.host
@@ -323,7 +323,7 @@ export class NewTasks {
   }
 
   /** Whether the keeper will store the folder as a snapshot, and warnings about what the task will not see. */
-  private promiseOf(
+  private planFolder(
     { peer, name, record }: Machine,
     { folder, after }: RunRequest,
   ): { isSnapshot: boolean; warnings: string[] } {
@@ -377,7 +377,7 @@ export class NewTasks {
     const scan = { ...request, names, tasksBefore, folderSeen, on: undefined, attached: false }
     const { sent, request: scanned } = (await host.hooks.one('folders')?.scan(scan)) ?? {}
     const { after } = scanned?.folderSeen ?? {}
-    const { isSnapshot, warnings } = this.promiseOf(keeper, request)
+    const { isSnapshot, warnings } = this.planFolder(keeper, request)
     warnings.push(...(sent?.warnings ?? []))
     // Earlier results that are not uploaded are still requested if they were made on the `--on` machine, or on the keeper, which has them.
     const isNeeded = ({ madeOn = [] }: { madeOn?: readonly string[] | undefined }): boolean =>

@@ -82,7 +82,7 @@ export class HubImport {
         await this.authority.execute({ type: 'once.use', key: item.key, untilUnixMs: item.forgetUnixMs })
         return
       case 'quarantine':
-        await this.meet(item.record)
+        await this.registerIfUnknown(item.record)
         await this.registry.quarantine(item.nodeId, true)
     }
   }
@@ -100,7 +100,7 @@ export class HubImport {
   private async takeLease({ scopeKey, holder, expiresUnixMs, record }: Item<'lease'>): Promise<void> {
     const leftMs = expiresUnixMs - this.init.clock.wall()
     if (leftMs <= 0) return
-    await this.meet(record ?? { id: holder })
+    await this.registerIfUnknown(record ?? { id: holder })
     const ttlMs = Math.min(Math.max(leftMs, LIMITS.leaseTtlMsMin), LIMITS.leaseTtlMsMax)
     if (Buffer.byteLength(scopeKey) > LIMITS.scopeKeyBytesMax)
       throw new CodedError('limit.exceeded', {
@@ -117,7 +117,7 @@ export class HubImport {
   }
 
   /** Registers a node that the mesh does not know yet, using the hub's record of it. */
-  private async meet(record: LegacyNodeRecord): Promise<void> {
+  private async registerIfUnknown(record: LegacyNodeRecord): Promise<void> {
     if (this.authority.machine.peerOf(record.id) !== undefined) return
     await this.registry.heartbeat({ capabilities: {}, version: 'unknown', ...record })
   }

@@ -111,7 +111,7 @@ export class LegacyItem {
   }
 
   private async execute(held: readonly Held[]): Promise<void> {
-    const endKeeping = this.keep(held)
+    const endKeeping = this.keepRenewing(held)
     try {
       const result = await this.result()
       if (result !== undefined) await this.retry(() => this.deliver(result))
@@ -138,7 +138,7 @@ export class LegacyItem {
     await this.unlessStopping(submission.ended)
     if (this.isUnwanted) return undefined
     const { state, error, outcome } = submission.task.record
-    const printed = await this.printed(submission)
+    const printed = await this.readOutput(submission)
     if (state === 'completed') return { ...about, success: true, result: printed.stdout, error: null }
     const why = error ?? outcome?.error ?? `exit ${outcome?.exitCode ?? '?'}`
     return { ...about, success: false, result: printed.stdout, error: `${why}\n${printed.stderr}`.trim() }
@@ -164,7 +164,7 @@ export class LegacyItem {
     })
   }
 
-  private async printed(submission: Submission): Promise<Record<'stdout' | 'stderr', string>> {
+  private async readOutput(submission: Submission): Promise<Record<'stdout' | 'stderr', string>> {
     const pieces: Record<'stdout' | 'stderr', Uint8Array[]> = { stdout: [], stderr: [] }
     const request = { follow: false, tail: { bytes: LIMITS.legacyResultBytesMax } }
     const log = await submission.output.open()
@@ -205,7 +205,7 @@ export class LegacyItem {
   }
 
   /** Renews the leases until the returned function is called. A lost lease ends the work. */
-  private keep(held: readonly Held[]): () => void {
+  private keepRenewing(held: readonly Held[]): () => void {
     const { mesh, scheduler, leaseTtlMs } = this.init
     let renewedAt = scheduler.now()
     const renew = async (): Promise<void> => {

@@ -83,7 +83,7 @@ export class LegacyRegistry {
     checkBytes('node id', record.id, LIMITS.legacyNodeIdBytesMax)
     checkSize('size of the node record in bytes', encode(record).length, LIMITS.legacyRecordBytesMax)
     const command = { type, nodeId: record.id, record } as const
-    const { id } = (await this.registered(command)) ?? (await authority.execute(command))
+    const { id } = (await this.registerWithEviction(command)) ?? (await authority.execute(command))
     await authority.applied(id)
     const node = authority.machine.legacy.nodes.get(record.id)
     // The node has left again meanwhile.
@@ -96,7 +96,7 @@ export class LegacyRegistry {
    * node that has been silent longest, with a separate command that all versions apply identically. Returns `undefined` if other clients
    * took the freed slot, or no node can be evicted.
    */
-  private async registered(command: RegisterCommand): Promise<{ readonly id: number } | undefined> {
+  private async registerWithEviction(command: RegisterCommand): Promise<{ readonly id: number } | undefined> {
     for (let tries = 0; tries < JOIN_TRIES_MAX; tries += 1) {
       const registered = await this.authority.attempt(command, (code) => code === 'limit.exceeded')
       if (registered !== undefined) return registered
@@ -159,7 +159,7 @@ function machineRecord(
   if (record === undefined || lastSeen === undefined || status === 'left') return undefined
   const { quarantined: _, maintenance: __, maintenance_until_unix_ms: ___, ...own } = record
   const seen = Math.round(wall - Math.max(0, now - lastSeen))
-  return { ...own, id: nodeId, last_seen_unix_ms: seen, ...ordered(peer, says, wall) }
+  return { ...own, id: nodeId, last_seen_unix_ms: seen, ...orderFields(peer, says, wall) }
 }
 
 /** @param subject the peer id that orders use for the node. */
@@ -173,11 +173,11 @@ function legacyRecord(
   // The end time matters only if `maintenance` is true. Otherwise it is returned as the node sent it.
   const isOver = maintenance === true && typeof until === 'number' && until <= wall
   const kept = isOver ? {} : { maintenance, maintenance_until_unix_ms: until }
-  return { ...own, ...kept, id: nodeId, last_seen_unix_ms: seenUnixMs, ...ordered(subject, says, wall) }
+  return { ...own, ...kept, id: nodeId, last_seen_unix_ms: seenUnixMs, ...orderFields(subject, says, wall) }
 }
 
 /** The record fields for admin orders. A lifted order is reported as `false`, and an expired maintenance is omitted. */
-function ordered(subject: PeerId, says: Says, now: UnixMs): Readonly<Record<string, unknown>> {
+function orderFields(subject: PeerId, says: Says, now: UnixMs): Readonly<Record<string, unknown>> {
   const quarantine = says(subject, 'quarantine')
   const retire = says(subject, 'retire')
   const maintenance = says(subject, 'maintenance')

@@ -22,9 +22,9 @@ export interface AgentCall {
 }
 
 /** A copy of `cli` that has another current folder, and collects its messages instead of printing them. */
-export function createCapturingCli(cli: Cli, cwd: string, deps = cli.deps, notes: string[] = []): Cli {
+export function createCapturingCli(cli: Cli, cwd: string, deps = cli.deps, notices: string[] = []): Cli {
   const write = async (data: string | Uint8Array): Promise<void> => {
-    notes.push(`${data}`.replace(/^populi: /, '').trim())
+    notices.push(`${data}`.replace(/^populi: /, '').trim())
   }
   const sink = { value: { isTerminal: false, columns: undefined, write } }
   // Uses a prototype, because spreading would invoke the getters that read the process state.

@@ -68,7 +68,7 @@ function serverOf({ deps: { version }, taskOptions }: Cli, rights: AgentRights, 
     const annotations = { readOnlyHint: readOnly, destructiveHint: !readOnly, openWorldHint: !readOnly }
     server.registerTool(
       name,
-      { description, annotations, inputSchema: listed(tool) },
+      { description, annotations, inputSchema: unvalidatedSchema(tool) },
       (given, { mcpReq }) => {
         // Since the protocol version of July 2026, a client names itself in each request instead of once.
         const envelope: Given = mcpReq.envelope ?? {}
@@ -81,7 +81,7 @@ function serverOf({ deps: { version }, taskOptions }: Cli, rights: AgentRights, 
 }
 
 /** Publishes the tool's schema without validation by the SDK, because the tool's own errors say which values are accepted. */
-function listed({ input }: Tool): StandardSchemaWithJSON<Given> {
+function unvalidatedSchema({ input }: Tool): StandardSchemaWithJSON<Given> {
   const schema = () => buildToolJsonSchema(input)
   const validate = (value: unknown) => ({ value: value as Given })
   return {

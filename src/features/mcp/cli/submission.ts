@@ -99,7 +99,7 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
     // A local fallback is dropped, because it would bypass the list of allowed machines.
     fallback: rights.on !== undefined && fallback === 'local' ? undefined : fallback,
     demand: { ...request.demand, session: sessionOf(agent) },
-    folder: folder && confined(call, folder, options.projectVariables?.envFile ?? []),
+    folder: folder && restrictUpload(call, folder, options.projectVariables?.envFile ?? []),
     keeper: 'here',
   }
 }
@@ -155,7 +155,7 @@ function startFolder(call: AgentCall, folder: string | undefined): string {
  * Restricts the upload to the agent's folder. `--with` follows symlinks that it names, but not those that a pattern matches. Env files
  * are never uploaded, even if `--with` names them.
  */
-function confined(
+function restrictUpload(
   call: AgentCall,
   folder: NonNullable<RunRequest['folder']>,
   envFiles: readonly string[],

@@ -117,7 +117,7 @@ const buildChangingTools = (options: Record<never, never>) => ({
     input: { ...TASK_TOOL_ARGUMENTS, ...options, wait_seconds },
     run: async (call, { wait_seconds: seconds, ...work }) => {
       const { id, notes } = await submitAgentTask(call, work)
-      return handOver(call, id, async () => {
+      return reportNewTask(call, id, async () => {
         await waitFor(call, id, seconds)
         return { ...(await reportWithOutput(call, id)), notes }
       })
@@ -130,7 +130,7 @@ const buildChangingTools = (options: Record<never, never>) => ({
     input: { ...TASK_TOOL_ARGUMENTS, ...options },
     run: async (call, work) => {
       const { id, notes } = await submitAgentTask(call, work)
-      return handOver(call, id, async () => ({
+      return reportNewTask(call, id, async () => ({
         ...(await buildTaskReport(call, await call.cli.client.task(id))),
         notes,
       }))
@@ -225,7 +225,7 @@ async function cancel({ cli }: AgentCall, id: TaskId): Promise<void> {
  * Returns the new task's id even if the report fails, because the agent would otherwise submit the task again. A cancelled call cannot
  * return the id, so its task is cancelled too.
  */
-async function handOver(call: AgentCall, id: TaskId, report: () => Promise<object>): Promise<object> {
+async function reportNewTask(call: AgentCall, id: TaskId, report: () => Promise<object>): Promise<object> {
   const result = await report().catch((thrown: unknown) => ({
     task: id,
     notes: [`the task was submitted, but its state is unknown: ${toCodedError(thrown).message}`],

@@ -31,7 +31,7 @@ export async function drill(cli: Cli): Promise<void> {
   if (view === undefined) return
   const passed = view.trials.every((trial) => trial.passed)
   if (!passed) cli.exitCode = EXIT_FAILED
-  const isKept = await keep(cli, view)
+  const isKept = await saveResult(cli, view)
   await cli.answer({ passed, isKept, ...view }, () => formatDrillResult(view, cli.display.paint))
   if (!isKept && !cli.json)
     await cli.say(`The result was not kept, because ${cli.dataDir} is no data directory of yours.\n`)
@@ -53,7 +53,7 @@ async function onTwoNodes(cli: Cli): Promise<DrillView | undefined> {
   try {
     return await Promise.race([
       interrupted.promise,
-      form(cli, pair, stop.signal).then(() => tried(cli, pair)),
+      formMesh(cli, pair, stop.signal).then(() => runTrials(cli, pair)),
     ])
   } finally {
     await Promise.all([pair.submitter.kill(), pair.worker.kill()])
@@ -63,7 +63,11 @@ async function onTwoNodes(cli: Cli): Promise<DrillView | undefined> {
   }
 }
 
-async function form({ deps }: Cli, { submitter, worker }: DrillNodePair, signal: AbortSignal): Promise<void> {
+async function formMesh(
+  { deps }: Cli,
+  { submitter, worker }: DrillNodePair,
+  signal: AbortSignal,
+): Promise<void> {
   await deps.init({ dataDir: submitter.dataDir, nodeId: submitter.nodeId })
   await submitter.start(FLAGS, signal)
   const { invite } = await submitter.client.invite({ ttlMs: INVITE_MS })
@@ -75,7 +79,7 @@ async function form({ deps }: Cli, { submitter, worker }: DrillNodePair, signal:
   })
 }
 
-async function tried({ deps, io }: Cli, pair: DrillNodePair): Promise<DrillView> {
+async function runTrials({ deps, io }: Cli, pair: DrillNodePair): Promise<DrillView> {
   const trials = [await runDefaultsTrial(pair)]
   await pair.worker.client.lend({ on: true })
   await pair.submitter.untilCanUse(pair.worker)
@@ -86,7 +90,7 @@ async function tried({ deps, io }: Cli, pair: DrillNodePair): Promise<DrillView>
 }
 
 /** Saves the result only if this account owns the data directory, so that root leaves no file in another account's folder. @returns whether it was saved. */
-async function keep({ dataDir, io }: Cli, view: DrillView): Promise<boolean> {
+async function saveResult({ dataDir, io }: Cli, view: DrillView): Promise<boolean> {
   const folder = await stat(dataDir).catch(() => undefined)
   if (folder === undefined || folder.uid !== (io.account ?? folder.uid)) return false
   const path = join(dataDir, DRILL_FILE)

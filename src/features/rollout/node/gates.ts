@@ -45,7 +45,7 @@ export interface Evidence extends MachineEvidence {
   readonly self: NodeId
   readonly nowUnixMs: number
   /** The statistics of the current stage, or of the last week if there is no rollout. */
-  readonly figures: Statistics
+  readonly statistics: Statistics
   /** Local tasks of all stages, because hardly any run locally in the last stages. */
   readonly home: FailureTally
   /** The ended tasks and the events of the last four weeks, as far as they are kept. */
@@ -83,13 +83,13 @@ function drill(evidence: Evidence): Finding {
 }
 
 /** Placement checks the work-type matrix when a task starts, but the connection can change while the task runs. */
-function matrix({ runningElsewhere, gatesOpen, figures }: Evidence): Finding {
+function matrix({ runningElsewhere, gatesOpen, statistics }: Evidence): Finding {
   for (const { record, surface } of runningElsewhere) {
     const workType = workTypeOf(record.demand)
     if (!isWorkTypeAllowed(workType, surface, { gatesOpen, isNamed: record.on !== undefined }))
       return ['no_go', `task ${record.taskId} (${workType}) runs on ${record.attempt?.nodeId} (${surface})`]
   }
-  if (runningElsewhere.length + figures.remote.ended === 0) return NO_REMOTE_TASK
+  if (runningElsewhere.length + statistics.remote.ended === 0) return NO_REMOTE_TASK
   return ['go', `no running task is on a forbidden path (remote tasks now: ${runningElsewhere.length})`]
 }
 
@@ -101,7 +101,7 @@ function ports({ exposures, unopened }: Evidence): Finding {
 }
 
 function owner(evidence: Evidence): Finding {
-  const { owner: violation, remote } = evidence.figures
+  const { owner: violation, remote } = evidence.statistics
   if (violation !== undefined) return ['no_go', violation]
   if (!hasPassed(evidence, 'lost worker')) return ['not_yet', NEEDS_DRILL]
   return remote.ended === 0
@@ -118,9 +118,9 @@ function cancelTimes(own: readonly number[], drilled: readonly number[] = []): F
 }
 
 const cancel = (evidence: Evidence): Finding =>
-  cancelTimes(evidence.figures.cancelsMs, freshDrill(evidence)?.cancelsMs)
+  cancelTimes(evidence.statistics.cancelsMs, freshDrill(evidence)?.cancelsMs)
 
-function failures({ figures: { remote }, home }: Evidence): Finding {
+function failures({ statistics: { remote }, home }: Evidence): Finding {
   if (remote.ended < SAMPLES_MIN) return tooFew(remote.ended, SAMPLES_MIN, 'remote tasks')
   const seen = `${remote.failed} of ${remote.ended} remote tasks, ${home.failed} of ${home.ended} at home`
   // A remote failure rate this low is within the limit, whatever the local rate is.
@@ -156,7 +156,7 @@ function isTraceable(record: TaskRecord, events: readonly NodeEvent[], self: Nod
 }
 
 function secrets(evidence: Evidence): Finding {
-  if (evidence.figures.secrets !== undefined) return ['no_go', evidence.figures.secrets]
+  if (evidence.statistics.secrets !== undefined) return ['no_go', evidence.statistics.secrets]
   return hasPassed(evidence, 'secrets')
     ? ['go', 'none in the events, and none in the drill']
     : ['not_yet', NEEDS_DRILL]

@@ -123,7 +123,7 @@ export class Rollout {
   private enter(canary: Canary | undefined, anyway?: string): Promise<void> {
     const { clock, node } = this.init
     const stage = canary && { canary, anyway, sinceUnixMs: clock.wall(), figures: NO_STATISTICS }
-    const saved = this.stages.enter(stage, this.soFar())
+    const saved = this.stages.enter(stage, this.stagesSoFar())
     node.queue.policyChanged()
     return saved
   }
@@ -138,9 +138,9 @@ export class Rollout {
       )
   }
 
-  private count(figures: Statistics): void {
-    this.stages.add(figures)
-    const why = figures.owner ?? figures.secrets
+  private count(statistics: Statistics): void {
+    this.stages.add(statistics)
+    const why = statistics.owner ?? statistics.secrets
     // The rollback is deferred, because the module that recorded the event is in the middle of a step.
     if (why !== undefined) this.init.scheduler.after(0, () => this.rollBack(why))
   }
@@ -159,15 +159,18 @@ export class Rollout {
   }
 
   /** The stages of the rollout. If no rollout is under way, the last week is returned as a single stage. */
-  private soFar(): readonly Stage[] {
+  private stagesSoFar(): readonly Stage[] {
     const { clock, self, secrets } = this.init
     if (this.isUnderWay) return this.stages.all
-    const figures = [
+    const statistics = [
       ...this.endedOf(WEEK_MS).map((record) => statisticsOfTask(record, self)),
       ...this.eventsOf(WEEK_MS).flatMap((event) => statisticsOfEvent(event, secrets) ?? []),
     ]
     return [
-      { sinceUnixMs: clock.wall() - WEEK_MS, figures: figures.reduce(mergeStageStatistics, NO_STATISTICS) },
+      {
+        sinceUnixMs: clock.wall() - WEEK_MS,
+        figures: statistics.reduce(mergeStageStatistics, NO_STATISTICS),
+      },
     ]
   }
 
@@ -187,7 +190,7 @@ export class Rollout {
 
   private evidence(around: MachineEvidence): Evidence {
     const { self, clock, node } = this.init
-    const all = this.soFar().map(({ figures }) => figures)
+    const all = this.stagesSoFar().map(({ figures }) => figures)
     const others = node.queue.members().filter((member) => !member.self && member.connected)
     const runningElsewhere = node.submitter.unfinished().flatMap(({ task: { record } }) => {
       const surface = others.find(({ peer }) => peer === record.attempt?.peer)?.surface
@@ -198,7 +201,7 @@ export class Rollout {
       self,
       nowUnixMs: clock.wall(),
       runningElsewhere,
-      figures: present(all.at(-1), 'the present stage'),
+      statistics: present(all.at(-1), 'the present stage'),
       home: all.map(({ home }) => home).reduce(addFailureTallies),
       ended: this.endedOf(EVIDENCE_MS),
       events: this.eventsOf(EVIDENCE_MS),

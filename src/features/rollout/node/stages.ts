@@ -72,10 +72,10 @@ export class Stages {
     return this.save()
   }
 
-  add(figures: Statistics): void {
+  add(statistics: Statistics): void {
     const { past, present } = this.state
     if (present === undefined || this.isClosed) return
-    this.state = { past, present: { ...present, figures: mergeStageStatistics(present.figures, figures) } }
+    this.state = { past, present: { ...present, figures: mergeStageStatistics(present.figures, statistics) } }
     this.stopTimer ??= this.init.scheduler.after(FLUSH_DELAY_MS, () => void this.flush())
   }
 

@@ -49,13 +49,13 @@ export const cancelLatenciesMsOf = ({ starts, runs, isInterrupted }: TaskRecord)
 /** @param record of a task that has ended. */
 export function statisticsOfTask(record: TaskRecord, self: NodeId): Statistics {
   const { state, history, attempts } = record
-  const figures = { ...NO_STATISTICS, owner: violationOf(record, self) }
+  const statistics = { ...NO_STATISTICS, owner: violationOf(record, self) }
   const tally = (hasFailed: boolean): FailureTally =>
     state === 'cancelled' || attempts === 0 ? NONE : { ended: 1, failed: Number(hasFailed) }
   const hasFailed = state === 'failed' && !isFaultOfCommand(record)
-  if (offersToOthers(record, self).length === 0) return { ...figures, home: tally(hasFailed) }
+  if (offersToOthers(record, self).length === 0) return { ...statistics, home: tally(hasFailed) }
   const remote = tally(hasFailed || history.some((change) => change.state === 'fallback'))
-  return { ...figures, remote, cancelsMs: cancelLatenciesMsOf(record) }
+  return { ...statistics, remote, cancelsMs: cancelLatenciesMsOf(record) }
 }
 
 /** A nonzero exit code or a missing program is not a failure of the mesh. */

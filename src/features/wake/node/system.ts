@@ -44,28 +44,28 @@ export const LINUX_WAKE_SYSTEM: WakeSystem = {
   async wakeOnLan({ name, isWireless, mayWake }) {
     if (isWireless) return 'wireless'
     // Only root gets this line from ethtool.
-    const modes = /^\s*Wake-on: (\w+)$/m.exec(await output('ethtool', name).catch(() => ''))?.[1]
+    const modes = /^\s*Wake-on: (\w+)$/m.exec(await runProgram('ethtool', name).catch(() => ''))?.[1]
     const isOn = modes?.includes('g') ?? mayWake
     return isOn === undefined ? 'unknown' : isOn ? 'on' : 'off'
   },
 
   async isAnyoneLoggedIn() {
-    const ids = (await output('loginctl', 'list-sessions', '--no-legend')).match(/(?<=^ *)\w+/gm) ?? []
+    const ids = (await runProgram('loginctl', 'list-sessions', '--no-legend')).match(/(?<=^ *)\w+/gm) ?? []
     if (ids.length === 0) return false
     // A login screen (`greeter`), cron (`background`) and the service manager of an account (`manager`) are sessions too.
     return /^Class=(user|lock-screen)/m.test(
-      await output('loginctl', 'show-session', '--property=Class', ...ids),
+      await runProgram('loginctl', 'show-session', '--property=Class', ...ids),
     )
   },
 
   async suspendDeniedTo() {
-    const answer = await output('busctl', 'call', ...LOGIND, 'CanSuspend')
+    const answer = await runProgram('busctl', 'call', ...LOGIND, 'CanSuspend')
     return /"(challenge|no)"/.test(answer) ? userInfo().username : undefined
   },
 
   async suspend() {
     // Without a terminal, systemctl ignores the sleep locks of the same account unless it is told to check them.
-    await output('systemctl', 'suspend', '--no-ask-password', '--check-inhibitors=yes')
+    await runProgram('systemctl', 'suspend', '--no-ask-password', '--check-inhibitors=yes')
   },
 }
 
@@ -90,7 +90,7 @@ export function cardsOf(table: ReturnType<typeof networkInterfaces>, system?: st
 }
 
 /** The programs need none of the node's secrets, and their output has to be in English. */
-function output(program: string, ...args: readonly string[]): Promise<string> {
+function runProgram(program: string, ...args: readonly string[]): Promise<string> {
   const { PATH, DBUS_SYSTEM_BUS_ADDRESS } = process.env
   const options = { env: { PATH, DBUS_SYSTEM_BUS_ADDRESS, LC_ALL: 'C' }, timeout: LIMITS.powerProgramMsMax }
   return new Promise((resolve, reject) => {
