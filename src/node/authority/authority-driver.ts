@@ -13,7 +13,6 @@ import {
   LeaseExpiry,
   type Proposal,
   type RequestId,
-  type ScheduleStep,
   type StateStore,
 } from '../../authority/index.ts'
 import {
@@ -136,19 +135,17 @@ export class AuthorityDriver {
   }
 
   /** Proposes a command with this leader as the requester, without retries. @throws the same errors as `propose`. */
-  proposeOwn(command: ScheduleStep): Promise<Answer> {
+  proposeOwn(command: Proposal['command']): Promise<Answer> {
     const { core, clock } = this.init
     return this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
   }
 
   /** The first command that needs a feature enables it. Commands that arrive before this is applied enable it again, which has no effect. */
   private async enable(feature: string): Promise<void> {
-    const { core, clock, features } = this.init
     // A new leader must catch up first: an entry that it has not applied yet may already enable the feature.
     if (!this.governs) throw new CodedError('authority.dropped')
-    features.refuseUnlessKnown(feature)
-    const command = { type: 'feature.enable' as const, feature }
-    await this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
+    this.init.features.refuseUnlessKnown(feature)
+    await this.proposeOwn({ type: 'feature.enable', feature })
   }
 
   /** Enables a feature as soon as every machine supports it. For features that change the mesh's automatic behaviour. */
@@ -291,7 +288,7 @@ export class AuthorityDriver {
 
   /** Proposes the expiry of due leases, one batch at a time. The next batch follows at once, without waiting for a tick. */
   private expireDue(): void {
-    const { clock, core, logger } = this.init
+    const { clock, logger } = this.init
     const batch = this.expiry.due(clock.now())
     if (batch.length === 0 || this.governing === undefined) return
     const command = { type: 'lease.expire' as const, term: this.governing, leases: [...batch] }
@@ -299,7 +296,7 @@ export class AuthorityDriver {
       this.expiry.settled(batch, outcome, clock.now())
       this.expireDue()
     }
-    this.append({ requester: core.status.self, atUnixMs: clock.wall(), command }).then(
+    this.proposeOwn(command).then(
       () => settled('applied'),
       (error: unknown) => {
         logger.debug({ err: error }, 'expiry was not proposed; tried again later')

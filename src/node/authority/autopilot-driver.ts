@@ -227,22 +227,11 @@ export class AutopilotDriver {
 
   private carryOut(plan: VoterPlan): void {
     const { core, logger, kick } = this.init
-    switch (plan.type) {
-      case 'none':
-        return
-      case 'transfer':
-        if (!core.transferLeadership(plan.to).accepted) return
-        logger.info(
-          { to: plan.to, why: plan.why },
-          'this node hands the leadership of the lease authority over',
-        )
-        break
-      case 'change': {
-        const { voters, learners, why } = plan
-        if (!core.proposeConfiguration({ voters, learners }).accepted) return
-        logger.info({ voters, learners, why }, 'the voters or learners of the lease authority change')
-      }
-    }
+    if (plan.type === 'none') return
+    if (plan.type === 'transfer') return void this.transfer([plan.to], plan.why)
+    const { voters, learners, why } = plan
+    if (!core.proposeConfiguration({ voters, learners }).accepted) return
+    logger.info({ voters, learners, why }, 'the voters or learners of the lease authority change')
     kick()
   }
 }

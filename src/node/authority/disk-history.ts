@@ -87,7 +87,7 @@ export class DiskHistory {
       addresses: () => init.ownRecord(0).addresses ?? [],
       core,
       onForgotten: (peer, pledge, othersVote) => this.rejoining.forgot(peer, pledge, othersVote),
-      onDouble: (_, double) => this.doubled(double),
+      onDouble: (double) => this.doubled(double),
       onVersion: (peer, facts) => features.heard(peer, facts),
     })
     this.rejoining = new Rejoining({
@@ -186,13 +186,11 @@ export class DiskHistory {
 
   private members(): readonly DiskOfMember[] {
     const { peerId } = this.init.identity
-    return this.parts
-      .membership()
-      .members()
-      .map((member) => ({
-        peer: member.peer,
-        rejoins: member.peer === peerId ? this.reason : rejoinReasonOf(member),
-      }))
+    const members = this.parts.membership().members()
+    return members.map((member) => ({
+      peer: member.peer,
+      rejoins: member.peer === peerId ? this.reason : rejoinReasonOf(member),
+    }))
   }
 
   private doubled(double: DuplicateProcess): void {

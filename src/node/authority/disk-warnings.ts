@@ -52,22 +52,18 @@ export function diskWarnings(disks: Disks): readonly DiskWarning[] {
     const message = `${name(peer)} ${SENTENCES[rejoins]}. It has no vote until the other nodes take it back`
     return [{ code: 'node.rejoining', message, hint: remedy } as const]
   })
-  const alone = isOldAndAlone
-    ? [
-        {
-          code: 'node.old_copy',
-          message: `${name(self)} ${SENTENCES.older}. No other node votes, so the mesh continues from this copy`,
-          hint: 'On each other machine, stop the node, run `populi store rejoin --force`, and start the node again',
-        } as const,
-      ]
-    : []
+  const alone: DiskWarning = {
+    code: 'node.old_copy',
+    message: `${name(self)} ${SENTENCES.older}. No other node votes, so the mesh continues from this copy`,
+    hint: 'On each other machine, stop the node, run `populi store rejoin --force`, and start the node again',
+  }
   const copies = [
     ...(copy === undefined ? [] : [twice(name(self), 'here', copy.addresses)]),
     ...doubled.map(({ peer, addresses: [first, second] }) =>
       twice(name(peer), `at ${places(first)}`, second),
     ),
   ]
-  return [...rejoining, ...alone, ...copies]
+  return [...rejoining, ...(isOldAndAlone ? [alone] : []), ...copies]
 }
 
 function twice(name: string, where: string, copy: readonly string[]): DiskWarning {

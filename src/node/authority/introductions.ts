@@ -57,21 +57,17 @@ interface IntroductionsInit {
   readonly addresses: () => readonly string[]
   /** Called when `peer` remembers Raft state that this node's disk lacks. @param othersVote there are other voters, although the disk lists none. */
   readonly onForgotten: (peer: PeerId, pledge: Pledge, othersVote: boolean) => void
-  readonly onDouble: (peer: PeerId, double: DuplicateProcess) => void
+  readonly onDouble: (double: DuplicateProcess) => void
   /** Called with what `peer` reports about its version, and with `undefined` when the connection has closed. */
   readonly onVersion: (peer: PeerId, facts: VersionFacts | undefined) => void
-}
-
-/** A pending introduction on one connection. It ends when the peer has answered. */
-interface Meeting {
-  readonly over: Promise<void>
 }
 
 export class Introductions {
   readonly process: ProcessName
   private readonly init: IntroductionsInit
   private readonly startedAt: number
-  private readonly meetings = new Map<PeerId, Meeting>()
+  /** The pending introduction on each connection. It resolves when the peer has answered. */
+  private readonly meetings = new Map<PeerId, Promise<void>>()
   private disk: PersistedLogSummary
   /** True from the first moment at which all connected peers have answered. */
   private hasMetAll = false
@@ -94,9 +90,8 @@ export class Introductions {
 
   /** Returns `undefined` if Raft may be used with `peer`. Otherwise returns a promise, after which the caller should check again. */
   untilMet(peer: PeerId): Promise<void> | undefined {
-    if (this.hasMetAll) return this.meetings.get(peer)?.over
-    const all = [...this.meetings.values()].map(({ over }) => over)
-    return all.length === 0 ? undefined : Promise.all(all).then(() => undefined)
+    if (this.hasMetAll) return this.meetings.get(peer)
+    return this.meetings.size === 0 ? undefined : Promise.all(this.meetings.values()).then(() => undefined)
   }
 
   /** Resolves once the peers that connect at startup have answered, or after a timeout if none connects. */
@@ -105,7 +100,7 @@ export class Introductions {
     for (;;) {
       const leftMs = this.succeedsUntil - this.init.clock.now()
       if (leftMs > 0) await sleep(this.init.scheduler, leftMs)
-      else if (this.meetings.size > 0) await Promise.all([...this.meetings.values()].map(({ over }) => over))
+      else if (this.meetings.size > 0) await Promise.all(this.meetings.values())
       else return
     }
   }
@@ -122,14 +117,13 @@ export class Introductions {
 
   private meet(peer: PeerId): void {
     const isPresent = (): boolean => this.meetings.get(peer) === meeting
-    const over = this.ask(peer, isPresent).then(() => {
+    const meeting: Promise<void> = this.ask(peer, isPresent).then(() => {
       if (!isPresent()) return
       this.meetings.delete(peer)
       if (this.meetings.size > 0) return
       this.hasMetAll = true
       this.metAll.resolve()
     })
-    const meeting: Meeting = { over }
     this.meetings.set(peer, meeting)
   }
 
@@ -141,7 +135,7 @@ export class Introductions {
       if (answer === undefined) return
       if (isPresent()) this.init.onVersion(peer, answer.version)
       if (answer.process !== this.process || !isPresent()) continue
-      if (answer.double !== undefined) this.init.onDouble(peer, answer.double)
+      if (answer.double !== undefined) this.init.onDouble(answer.double)
       if (!answer.isSucceeding) return this.compare(peer, answer)
       this.succeedsUntil = this.init.clock.now() + SUCCESSION_MS
       await sleep(this.init.scheduler, SUCCESSION_POLL_MS)

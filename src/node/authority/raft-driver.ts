@@ -290,20 +290,21 @@ export class RaftDriver {
     else this.ticks.wait()
   }
 
-  private step(from: PeerId, message: RaftMessage): 'handled' | 'not-handled' {
+  /** @returns whether the core handled the message. */
+  private step(from: PeerId, message: RaftMessage): boolean {
     if (message.from !== from) {
       this.init.logger.warn(
         { peer: from, claimed: message.from },
         'refused a raft message that names another sender',
       )
-      return 'not-handled'
+      return false
     }
     const result = this.core.step(message)
     if (result.outcome === 'refused') {
       this.init.logger.warn({ peer: from, type: message.type, reason: result.reason }, 'raft message refused')
       if (message.type === 'heartbeat-request' && result.reason === 'beyond-log') this.init.hasForgotten(from)
     }
-    return result.outcome === 'handled' ? 'handled' : 'not-handled'
+    return result.outcome === 'handled'
   }
 
   private receiveSnapshot(from: PeerId, bytes: Uint8Array): void | Promise<void> {
@@ -331,7 +332,7 @@ export class RaftDriver {
       const messages = decodeMessages(whole)
       for (const message of messages)
         if (message.type === 'install-snapshot') this.init.checkSnapshot(message.snapshot)
-      return messages.every((message) => this.step(from, message) === 'handled')
+      return messages.every((message) => this.step(from, message))
     } catch (thrown) {
       this.init.logger.warn({ peer: from, err: toCodedError(thrown) }, 'snapshot refused')
       return false

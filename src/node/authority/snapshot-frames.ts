@@ -4,23 +4,15 @@ import { bytesSchema, decode, encode, LIMITS, type PeerId } from '../../base/ind
 
 const count = z.int().nonnegative()
 const frameSchema = z.union([
+  // Bytes of the encoded message from `offset` on; `total` is the length of the whole message.
   z
     .tuple([z.literal('chunk'), count, count, count, bytesSchema])
     .transform(([type, transfer, total, offset, bytes]) => ({ type, transfer, total, offset, bytes })),
+  // The receiver does not need the transfer, or lost a part of it.
   z.tuple([z.literal('refused'), count]).transform(([type, transfer]) => ({ type, transfer })),
 ])
 
-export type SnapshotFrame =
-  /** Bytes of the encoded message from `offset` on; `total` is the length of the whole message. */
-  | {
-      readonly type: 'chunk'
-      readonly transfer: number
-      readonly total: number
-      readonly offset: number
-      readonly bytes: Uint8Array
-    }
-  /** The receiver does not need the transfer, or lost a part of it. */
-  | { readonly type: 'refused'; readonly transfer: number }
+export type SnapshotFrame = Readonly<z.output<typeof frameSchema>>
 
 export function encodeSnapshotFrame(frame: SnapshotFrame): Uint8Array {
   return frame.type === 'refused'

@@ -7,12 +7,14 @@ import { MiB } from '../../base/index.ts'
 import type { Device, DriverSample } from '../../gpu/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
 
-export type WithholdReason =
-  | 'gpu_not_quiet'
-  | 'gpu_driver_silent'
-  | 'gpu_driver_updated'
-  | 'gpu_lost'
-  | 'gpu_unreadable'
+export const WITHHOLD_REASONS = [
+  'gpu_not_quiet',
+  'gpu_driver_silent',
+  'gpu_driver_updated',
+  'gpu_lost',
+  'gpu_unreadable',
+] as const
+export type WithholdReason = (typeof WITHHOLD_REASONS)[number]
 
 export interface DeviceFinding {
   readonly uuid: string
@@ -21,7 +23,7 @@ export interface DeviceFinding {
   readonly detail: string
 }
 
-type ReadySample = Extract<DriverSample, { state: 'ready' }>
+export type ReadySample = Extract<DriverSample, { state: 'ready' }>
 
 /** @param livesAs returns the start time of the process that currently has this pid, so that a reused pid is recognised. */
 export function findUnreleasedDevices(

@@ -19,7 +19,13 @@ import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
-import { blocksReleaseProof, type DeviceFinding, findUnreleasedDevices, uuidOf } from './device-findings.ts'
+import {
+  blocksReleaseProof,
+  type DeviceFinding,
+  findUnreleasedDevices,
+  type ReadySample,
+  uuidOf,
+} from './device-findings.ts'
 import { isDesktop } from './gpu-users.ts'
 import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
 
@@ -254,7 +260,7 @@ export class DeviceWatch {
   }
 
   /** Releases a withheld device that has no finding any more. That includes an unplugged device, which the driver no longer lists. */
-  private judgeAgain(device: WithheldDevice, sample: Extract<DriverSample, { state: 'ready' }>): void {
+  private judgeAgain(device: WithheldDevice, sample: ReadySample): void {
     const findings = findUnreleasedDevices(sample, device.processes, this.init.livesAs)
     const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === this.everyDevice)
     this.withhold(about, device.processes)

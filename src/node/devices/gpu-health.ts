@@ -22,7 +22,7 @@ const EVIDENCE = ['gpu_memory_errors', 'gpu_critical_error', 'gpu_slowed_down', 
 
 /** Xid errors for which NVIDIA's catalogue says RESET_GPU, RESTART_BM, or a workflow for hardware. */
 const SICK_XIDS: ReadonlySet<number> = new Set([
-  ...[46, 48, 54, 62, 64, 74, 79, 95, 110, 119, 120, 136, 140, 143, 155, 156, 158],
+  46, 48, 54, 62, 64, 74, 79, 95, 110, 119, 120, 136, 140, 143, 155, 156, 158,
 ])
 
 const SLOW_FOR_MS = 60_000
@@ -46,7 +46,7 @@ export const healthEntrySchema = z.strictObject({
 type Entry = Readonly<z.output<typeof healthEntrySchema>>
 export type GpuFaultEvidence = Entry['evidence'][number]
 
-interface HealthState {
+export interface GpuHealthState {
   readonly state: 'quarantined' | 'probation'
   readonly until: UnixMs
   readonly evidence: readonly GpuFaultEvidence[]
@@ -84,7 +84,7 @@ export class GpuHealth {
   }
 
   /** `undefined`: there is no evidence against the device. */
-  of(uuid: string, now: UnixMs): HealthState | undefined {
+  of(uuid: string, now: UnixMs): GpuHealthState | undefined {
     const entry = this.entries.get(uuid)
     if (entry === undefined) return undefined
     const { evidence, quarantinedUntil, probationUntil } = entry

@@ -3,16 +3,14 @@
  * or needs a timer. A minute without a probe stays empty.
  */
 import type { GpuHour } from '../control/views/gpu-view.ts'
-import type { Gpu } from './inventory.ts'
+import { type Gpu, readFact } from './inventory.ts'
 
 const MINUTE_MS = 60_000
 const MINUTES = 60
 
 const MEASURES = {
-  gpuPercent: ({ facts: { utilization } }: Gpu) =>
-    'value' in utilization ? utilization.value.gpuPercent : undefined,
-  temperatureC: ({ facts: { temperatureC } }: Gpu) =>
-    'value' in temperatureC ? temperatureC.value : undefined,
+  gpuPercent: ({ facts }: Gpu) => readFact(facts.utilization)?.gpuPercent,
+  temperatureC: ({ facts }: Gpu) => readFact(facts.temperatureC),
   usedMib: ({ usedMib }: Gpu) => usedMib,
 } satisfies Record<keyof GpuHour, (gpu: Gpu) => number | undefined>
 const NAMES = Object.keys(MEASURES) as (keyof GpuHour)[]

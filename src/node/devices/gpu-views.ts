@@ -5,6 +5,7 @@ import type { DeviceProcess } from '../../gpu/index.ts'
 import type { MemberView } from '../../membership/index.ts'
 import { kindOf } from '../../placement/index.ts'
 import type { GpuLiveMetricsView, GpuView, NodeGpusView } from '../control/views/gpu-view.ts'
+import { readFact } from './inventory.ts'
 import { describeDriverProblem, type MachineFacts } from './machine-record.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
 import { gpuOfRecord, gpusOfRecord, toRecordedGpu } from './recorded-gpu.ts'
@@ -76,10 +77,10 @@ function nowOf({ usedMib, facts, users, evidence }: OfferedGpu): GpuLiveMetricsV
   const { utilization, temperatureC, powerMw, slowdowns } = facts
   return {
     usedMib,
-    gpuPercent: 'value' in utilization ? utilization.value.gpuPercent : undefined,
-    temperatureC: 'value' in temperatureC ? temperatureC.value : undefined,
+    gpuPercent: readFact(utilization)?.gpuPercent,
+    temperatureC: readFact(temperatureC),
     powerW: 'value' in powerMw ? Math.round(powerMw.value / 1000) : undefined,
-    slowdowns: 'value' in slowdowns ? slowdowns.value : [],
+    slowdowns: readFact(slowdowns) ?? [],
     programs: users.map(programOf),
     evidence,
   }

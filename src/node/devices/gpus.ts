@@ -18,7 +18,7 @@ import {
   present,
   type Reason,
 } from '../../base/index.ts'
-import type { DeviceFile, ProcessOwner } from '../../exec/index.ts'
+import type { DeviceFile } from '../../exec/index.ts'
 import { type Device, type DriverSample, findSystemGpus, type SystemGpu } from '../../gpu/index.ts'
 import { loadSavedItems, type MetaStore } from '../../store/index.ts'
 import type { OfferRecord } from '../../task/index.ts'
@@ -30,6 +30,7 @@ import { DeviceLedger } from './device-ledger.ts'
 import { ForeignUse } from './foreign-use.ts'
 import { GpuHealth, healthEntrySchema } from './gpu-health.ts'
 import { GpuMetricsHistory } from './gpu-hours.ts'
+import type { GpuProcessRules } from './gpu-users.ts'
 import {
   buildAmdDeviceEnv,
   buildNvidiaDeviceEnv,
@@ -44,16 +45,13 @@ import type { WithheldDevice } from './withheld-devices.ts'
 
 const KEY = 'gpu-health'
 
-interface GpusInit {
+interface GpusInit extends Omit<GpuProcessRules, 'isModelServer'> {
   readonly logger: Logger
   readonly clock: Clock
   readonly meta: MetaStore
   readonly events: EventSink
   readonly self: NodeId
-  readonly ownerOf: (pid: number) => ProcessOwner
   readonly withheld: () => readonly WithheldDevice[]
-  readonly desktopMib: number
-  readonly ignoredPrograms: readonly string[]
   /** Whether the machine has an NVIDIA driver, which may not have answered yet. */
   readonly hasDriver: () => boolean
   /** Whether integrated AMD GPUs are offered; `undefined`: only on a machine without a discrete GPU. */

@@ -3,8 +3,8 @@
  * by uuid, which is stable across restarts and slot changes.
  */
 import { type GpuKind, LIMITS, MiB } from '../../base/index.ts'
-import type { Device, DeviceProcess, DriverSample } from '../../gpu/index.ts'
-import type { WithholdReason } from './device-findings.ts'
+import type { Device, DeviceProcess } from '../../gpu/index.ts'
+import type { ReadySample, WithholdReason } from './device-findings.ts'
 
 export interface Gpu {
   readonly uuid: string
@@ -28,8 +28,6 @@ export interface Gpu {
   readonly problem: Extract<WithholdReason, 'gpu_lost' | 'gpu_unreadable'> | 'gpu_no_access' | undefined
 }
 
-type ReadySample = Extract<DriverSample, { state: 'ready' }>
-
 export function inventoryOf({ devices }: ReadySample): readonly Gpu[] {
   const named = devices.filter(({ uuid }) => 'value' in uuid)
   const groups = nvlinkGroups(named)
@@ -47,7 +45,7 @@ export const processesOn = ({ computing = [], drawing = [] }: Gpu): readonly Dev
 
 function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[] {
   const { mig, amd } = device
-  const uuid = known(device.uuid) ?? ''
+  const uuid = readFact(device.uuid) ?? ''
   const whole = { device: uuid, facts: device, kind: amd === undefined ? 'nvidia' : 'amd' } as const
   const isDivided = 'value' in mig && mig.value.isEnabled
   if (!isDivided)
@@ -55,38 +53,39 @@ function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[]
       {
         ...whole,
         uuid,
-        name: known(device.name) ?? 'unknown',
+        name: readFact(device.name) ?? 'unknown',
         isPart: false,
         nvlinkGroup,
         ...memoryOf(device.memory),
-        computing: known(device.processes),
-        drawing: known(device.graphics),
+        computing: readFact(device.processes),
+        drawing: readFact(device.graphics),
         problem:
           problemOf(device.processes) ?? (amd && amd.files === undefined ? 'gpu_no_access' : undefined),
       },
     ]
   return mig.value.instances.flatMap((part) => {
-    const partUuid = known(part.uuid)
+    const partUuid = readFact(part.uuid)
     if (partUuid === undefined) return []
     return {
       ...whole,
       uuid: partUuid,
-      name: known(part.name) ?? 'unknown',
+      name: readFact(part.name) ?? 'unknown',
       isPart: true,
       nvlinkGroup: undefined,
       ...memoryOf(part.memory),
-      computing: known(part.processes),
+      computing: readFact(part.processes),
       drawing: [],
       problem: problemOf(device.processes) ?? problemOf(part.processes),
     }
   })
 }
 
-const known = <Value>(fact: { readonly value: Value } | object): Value | undefined =>
+/** `undefined` if the driver did not report the fact. */
+export const readFact = <Value>(fact: { readonly value: Value } | object): Value | undefined =>
   'value' in fact ? fact.value : undefined
 
 function memoryOf(memory: Device['memory']): Pick<Gpu, 'memoryMib' | 'usedMib' | 'isSystemMemory'> {
-  const { totalBytes = 0, usedBytes = 0, isSystems = false } = known(memory) ?? {}
+  const { totalBytes = 0, usedBytes = 0, isSystems = false } = readFact(memory) ?? {}
   return {
     memoryMib: Math.floor(totalBytes / MiB),
     usedMib: Math.ceil(usedBytes / MiB),
@@ -106,9 +105,9 @@ function problemOf(processes: Device['processes']): Gpu['problem'] {
  */
 function nvlinkGroups(devices: readonly Device[]): ReadonlyMap<Device, number> {
   const groupAt = new Map<string, number>()
-  const linked = devices.filter((device) => (known(device.nvlinks) ?? []).length > 0)
+  const linked = devices.filter((device) => (readFact(device.nvlinks) ?? []).length > 0)
   for (const [own, device] of linked.entries()) {
-    const points = [addressOf(device), ...(known(device.nvlinks) ?? [])]
+    const points = [addressOf(device), ...(readFact(device.nvlinks) ?? [])]
     const joined = new Set(points.map((point) => groupAt.get(point)))
     for (const [point, group] of groupAt) if (joined.has(group)) groupAt.set(point, own)
     for (const point of points) groupAt.set(point, own)
@@ -118,7 +117,7 @@ function nvlinkGroups(devices: readonly Device[]): ReadonlyMap<Device, number> {
   return new Map(groups.flatMap((group, number) => group.map((device) => [device, number] as const)))
 }
 
-const addressOf = ({ pci, index }: Device): string => known(pci)?.address ?? `device ${index}`
+const addressOf = ({ pci, index }: Device): string => readFact(pci)?.address ?? `device ${index}`
 
 export type Variables = Readonly<Record<string, string>>
 

@@ -9,7 +9,7 @@ import type { DeviceProcess } from '../../gpu/index.ts'
 import type { Device } from '../../placement/index.ts'
 import type { DeviceLedger } from './device-ledger.ts'
 import type { ForeignUse } from './foreign-use.ts'
-import type { GpuFaultEvidence } from './gpu-health.ts'
+import type { GpuFaultEvidence, GpuHealthState } from './gpu-health.ts'
 import { formatGpuProcess } from './gpu-users.ts'
 import { type Gpu, processesOn } from './inventory.ts'
 import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice } from './withheld-devices.ts'
@@ -47,11 +47,7 @@ interface GpuFacts {
   readonly models: ModelUse | undefined
   readonly ownerOf: (pid: number) => ProcessOwner
   /** Looks up health by the uuid of the physical device. */
-  readonly healthOf: (
-    device: string,
-  ) =>
-    | { readonly state: 'quarantined' | 'probation'; readonly evidence: readonly GpuFaultEvidence[] }
-    | undefined
+  readonly healthOf: (device: string) => Omit<GpuHealthState, 'until'> | undefined
 }
 
 type Verdict = Pick<OfferedGpu, 'state' | 'reason' | 'heldBy'>

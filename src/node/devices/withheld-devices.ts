@@ -8,7 +8,7 @@ import type { MetaStore } from '../../store/index.ts'
 import { loadSavedItems } from '../../store/index.ts'
 import type { WithheldGpuView } from '../control/views/node-view.ts'
 import type { EventSink } from '../events/node-events.ts'
-import type { DeviceFinding, WithholdReason } from './device-findings.ts'
+import { type DeviceFinding, WITHHOLD_REASONS, type WithholdReason } from './device-findings.ts'
 
 const KEYS = { nvidia: 'withheld-devices', amd: 'withheld-amd-devices' } as const
 
@@ -18,17 +18,9 @@ export const ALL_DEVICES_PLACEHOLDER = { nvidia: 'every device', amd: 'every AMD
 /** One entry for each device that a driver can list, and one for `ALL_DEVICES_PLACEHOLDER`. */
 const ENTRIES_MAX = LIMITS.gpuDevicesMax + 1
 
-const reasons = [
-  'gpu_not_quiet',
-  'gpu_driver_silent',
-  'gpu_driver_updated',
-  'gpu_lost',
-  'gpu_unreadable',
-] as const satisfies readonly WithholdReason[]
-
 const entrySchema = z.strictObject({
   uuid: z.string(),
-  reason: z.enum(reasons),
+  reason: z.enum(WITHHOLD_REASONS),
   detail: z.string(),
   sinceUnixMs: z.number().transform((value) => value as UnixMs),
   /** The device is free when the driver lists none of these. */

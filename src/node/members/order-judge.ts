@@ -27,12 +27,6 @@ export interface OrderKeys {
  */
 export type Objection = 'foreign_scope' | 'not_admin' | 'implausible_time' | 'forged'
 
-type Judgement =
-  | { readonly type: 'valid'; readonly order: Order }
-  /** The issuer or the subject is not in the roster. */
-  | { readonly type: 'strangers' }
-  | { readonly type: 'refused'; readonly why: Objection }
-
 export interface OrderJudgeInit {
   readonly scopeId: ScopeId
   readonly roster: Pick<MemberRegistry, 'isKnown' | 'roleOf'>
@@ -40,17 +34,20 @@ export interface OrderJudgeInit {
   readonly keys: OrderKeys
 }
 
-export function validateOrder(order: Order, { scopeId, roster, legacy, keys }: OrderJudgeInit): Judgement {
+/** @returns `strangers` if the issuer or the subject is not in the roster. */
+export function validateOrder(
+  order: Order,
+  { scopeId, roster, legacy, keys }: OrderJudgeInit,
+): 'valid' | 'strangers' | Objection {
   const { says, signed } = order
-  const refused = (why: Objection): Judgement => ({ type: 'refused', why })
-  if (says.scopeId !== scopeId) return refused('foreign_scope')
-  if (says.wallMs > LIMITS.orderTimeUnixMsMax) return refused('implausible_time')
+  if (says.scopeId !== scopeId) return 'foreign_scope'
+  if (says.wallMs > LIMITS.orderTimeUnixMsMax) return 'implausible_time'
   const isSubject = legacy.isThere(says.subject) ?? roster.isKnown(says.subject)
   const role = roster.roleOf(says.issuer)
-  if (role === undefined || !isSubject) return { type: 'strangers' }
-  if (!rolesForOrder(says).includes(role)) return refused('not_admin')
-  if (!keys.verify(says.issuer, signed.statement, signed.signature)) return refused('forged')
-  return { type: 'valid', order }
+  if (role === undefined || !isSubject) return 'strangers'
+  if (!rolesForOrder(says).includes(role)) return 'not_admin'
+  if (!keys.verify(says.issuer, signed.statement, signed.signature)) return 'forged'
+  return 'valid'
 }
 
 export function rolesForOrder({

@@ -220,11 +220,8 @@ export class OrdersDriver {
 
   /** Removes the orders about legacy nodes that have left. */
   forgetGone(): void {
-    const gone = new Set(
-      this.registry
-        .list()
-        .flatMap(({ says }) => (this.init.legacy.isThere(says.subject) === false ? [says.subject] : [])),
-    )
+    const subjects = this.list().map(({ says }) => says.subject)
+    const gone = new Set(subjects.filter((subject) => this.init.legacy.isThere(subject) === false))
     for (const subject of gone) this.registry.forget(subject)
     if (gone.size > 0) this.save().catch(() => undefined)
   }
@@ -284,15 +281,11 @@ export class OrdersDriver {
   /** Applies expulsions to the roster. This node stays in its own roster even after it has left. */
   private expel(): void {
     const { roster, transport } = this.init
-    do
-      roster.expel(
-        new Set([...this.registry.out].filter((peer) => peer !== transport.self)),
-        this.registry.expulsions(),
-      )
-    while (
-      // Repeat, because the roster may have dropped unconfirmed machines, which voids the expulsions that they issued.
-      this.registry.judge()
-    )
+    // The roster may drop unconfirmed machines, which voids the expulsions that they issued. So repeat until nothing changes.
+    do {
+      const out = [...this.registry.out].filter((peer) => peer !== transport.self)
+      roster.expel(new Set(out), this.registry.expulsions())
+    } while (this.registry.judge())
   }
 
   private admit(from: PeerId, signed: SignedOrder): Order | 'forged' | undefined {
@@ -300,15 +293,10 @@ export class OrdersDriver {
     if (order === undefined) return this.refuse(from, 'malformed', undefined)
     if (this.registry.holds(order)) return undefined
     const judgement = validateOrder(order, this.init)
-    switch (judgement.type) {
-      case 'strangers':
-        this.lacksRoster = true
-        return undefined
-      case 'refused':
-        this.refuse(from, judgement.why, order)
-        return judgement.why === 'forged' ? 'forged' : undefined
-      case 'valid':
-        break
+    if (judgement !== 'valid') {
+      if (judgement === 'strangers') this.lacksRoster = true
+      else this.refuse(from, judgement, order)
+      return judgement === 'forged' ? 'forged' : undefined
     }
     const merged = this.registry.merge(order)
     if (merged === 'older' || merged === 'full') return this.refuse(from, merged, order)
@@ -321,7 +309,7 @@ export class OrdersDriver {
     const { roster, logger, events, clock } = this.init
     const { field, on, reason, subject, issuer, wallMs } = says
     const node = this.nameOf(subject)
-    const by = roster.nodeIdOf(issuer) ?? issuer
+    const by = roster.nameOf(issuer)
     logger.info({ member: node ?? subject, field, on, by, reason }, 'an admin order is in force')
     const why = reason === undefined ? {} : { why: reason }
     events.record({
@@ -355,8 +343,8 @@ export class OrdersDriver {
     if (now - refusal.saidAt < AUDIT_EVERY_MS) return undefined
     refusal.saidAt = now
     const node = order === undefined ? undefined : this.nameOf(order.says.subject)
-    const by = order === undefined ? 'unknown' : (roster.nodeIdOf(order.says.issuer) ?? order.says.issuer)
-    const detail = { from: roster.nodeIdOf(from) ?? from, by, count: refusal.count }
+    const by = order === undefined ? 'unknown' : roster.nameOf(order.says.issuer)
+    const detail = { from: roster.nameOf(from), by, count: refusal.count }
     logger.warn({ ...detail, member: node, why }, 'an admin order was refused')
     events.record({ kind: 'admin', type: 'admin:order_refused', node, reason: why, detail })
     return undefined

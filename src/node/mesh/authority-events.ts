@@ -6,8 +6,7 @@ import type { Submitter } from '../submitter/submitter.ts'
 import type { Worker } from '../worker/worker.ts'
 
 interface Parts {
-  readonly machine: AuthorityStateMachine
-  readonly registry: MemberRegistry
+  readonly authority: { readonly machine: AuthorityStateMachine }
   readonly orders: OrdersDriver
   readonly submitter: Submitter
   readonly worker: Worker
@@ -16,7 +15,8 @@ interface Parts {
 /** Dispatches the event of an applied log entry to the other components of this node. */
 export function dispatchAuthorityEvent(
   event: AuthorityEvent,
-  { machine, registry, orders, submitter, worker }: Parts,
+  registry: MemberRegistry,
+  { authority: { machine }, orders, submitter, worker }: Parts,
 ): void {
   /** Leases that began and ended in entries covered by a snapshot caused no event here. */
   const reportMissing = (upTo: number): void =>

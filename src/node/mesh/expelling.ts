@@ -75,7 +75,7 @@ export class ExpulsionCommands {
     const hasConfirmed = ({ peer }: MemberView): boolean => told.every((having) => having.includes(peer))
     const current = others.filter((member) => !isOutdated(member))
     return {
-      expelled: subjects.map((peer) => this.init.registry.nameOf(peer)),
+      expelled: this.names(subjects),
       confirmed: namesOf(current.filter(hasConfirmed)),
       silent: namesOf(current.filter((member) => !hasConfirmed(member))),
       outdated: namesOf(others.filter(isOutdated)),
@@ -98,16 +98,14 @@ export class ExpulsionCommands {
     subjects: readonly PeerId[],
   ): NonNullable<ExpulsionView['takeover']> {
     const { node, identity } = this.init
-    const names = (peers: readonly PeerId[]): readonly NodeId[] =>
-      peers.map((peer) => this.init.registry.nameOf(peer))
     const lost = voters.filter((peer) => subjects.includes(peer) || node.orders.isOut(peer))
     return {
       by: by && this.init.registry.nameOf(by),
       isHere: by === identity.peerId,
-      silent: names(silent),
+      silent: this.names(silent),
       waitMs,
-      voters: names(voters),
-      lostVoters: names(lost),
+      voters: this.names(voters),
+      lostVoters: this.names(lost),
     }
   }
 
@@ -165,9 +163,11 @@ export class ExpulsionCommands {
     const known = node.orders.expulsions()
     const next = [...known, ...subjects.map((subject) => ({ issuer: self, subject }))]
     const { out } = judgeExpulsions(next, self)
-    return [...judgeExpulsions(known, self).out]
-      .filter((peer) => !out.has(peer))
-      .map((peer) => this.init.registry.nameOf(peer))
+    return this.names([...judgeExpulsions(known, self).out].filter((peer) => !out.has(peer)))
+  }
+
+  private names(peers: readonly PeerId[]): NodeId[] {
+    return peers.map((peer) => this.init.registry.nameOf(peer))
   }
 
   /** The nodes that should learn of the expulsion, online or not. */
@@ -231,7 +231,7 @@ export class ExpulsionCommands {
     if (subjects.length > 1)
       throw new CodedError('input.invalid', {
         field: 'nodes',
-        got: subjects.map((peer) => this.init.registry.nameOf(peer)).join(' '),
+        got: this.names(subjects).join(' '),
         accepts: 'other machines; `populi leave` takes this one out of the mesh',
       })
     const returning = this.returning(subjects)
@@ -271,7 +271,7 @@ export class ExpulsionCommands {
     const isEnough = voters.length === 0 || 2 * (others.length - missing.length) > voters.length
     return {
       votes: isEnough ? 'enough' : 'stopped',
-      missingVoters: missing.map((peer) => this.init.registry.nameOf(peer)),
+      missingVoters: this.names(missing),
     }
   }
 }

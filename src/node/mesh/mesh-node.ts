@@ -376,25 +376,17 @@ export class MeshNode {
 
   private onAuthorityEvent(event: AuthorityEvent): void {
     this.events.authorityEvent(event)
-    const { orders, submitter, worker } = this
-    dispatchAuthorityEvent(event, {
-      machine: this.authority.machine,
-      registry: this.init.registry,
-      orders,
-      submitter,
-      worker,
-    })
+    dispatchAuthorityEvent(event, this.init.registry, this)
     for (const tell of this.hooks.all('onAuthorityEvent')) tell(event)
     // Another node may have free capacity now.
     if (event.type === 'lease-ended') this.queue.changed()
   }
 
   private createRaftDriver(): RaftDriver {
-    const { stores, transport, scheduler, logger, config, fatal } = this.init
+    const { stores, logger, config } = this.init
     return new RaftDriver({
+      ...this.init,
       core: this.core,
-      transport,
-      scheduler,
       logger: logger.child({ room: 'raft' }),
       tickMs: config.timings.raftTickMs,
       slowness: () => 1 + this.membership.localHealth,
@@ -412,17 +404,14 @@ export class MeshNode {
         await stores.log.compact(base)
       },
       observe: () => this.observeAuthority(),
-      fatal,
     })
   }
 
   private createClient(): AuthorityClient {
-    const { transport, clock, scheduler, random } = this.init
+    const { transport, random } = this.init
     return new AuthorityClient({
+      ...this.init,
       rpc: this.rpc,
-      transport,
-      clock,
-      scheduler,
       random: random.fork(),
       knownLeader: () => this.authority.leader,
       leaderUpdate: (notLeader, timeoutMs) => this.authority.leaderUpdate(notLeader, timeoutMs),
@@ -486,16 +475,14 @@ export class MeshNode {
   }
 
   private createSubmitter(): Submitter {
-    const { transport, clock, scheduler, random, logger, config, stores, identity, fatal } = this.init
+    const { random, logger, config, stores, identity } = this.init
     return new Submitter({
+      ...this.init,
       self: { peer: identity.peerId, nodeId: identity.nodeId },
       scope: identity.scopeId,
-      transport,
-      clock,
       clocks: this.clocks,
       rpc: this.rpc,
       sleptMs: this.absences.recentMs,
-      scheduler,
       authority: this.client,
       journal: stores.submitterJournal,
       outputs: stores.outputs.submitter,
@@ -503,7 +490,6 @@ export class MeshNode {
       logger: logger.child({ room: 'submitter' }),
       events: this.events,
       leaseTtlMs: config.leaseTtlMs,
-      taskIds: this.init.taskIds,
       random: random.fork(),
       spanMs: (ttlMs) => expirySpanMs(ttlMs, this.ownClock.driftRatio),
       rights: this.rights,
@@ -524,28 +510,21 @@ export class MeshNode {
       rollCall: this.rollCall,
       isRemoteOff: () => !config.remote.remoteExecute,
       takesInput: (peer) => this.features.knows(peer, 'command_input'),
-      fatal,
     })
   }
 
   private createMembership(): MembershipDriver {
-    const { transport, registry, clock, scheduler, random, logger, life, keepGeneration, config } = this.init
+    const { transport, random, logger, config } = this.init
     return new MembershipDriver({
-      transport,
-      registry,
-      clock,
-      scheduler,
+      ...this.init,
       random: random.fork(),
       logger: logger.child({ room: 'membership' }),
-      life,
-      keepGeneration,
       signer: this.init.recordSigner,
       links: this.links,
       onChanged: (change) => {
         this.events.memberChanged(change)
         this.queue.changed()
       },
-      fatal: this.init.fatal,
       ...membershipTimings(config.preset),
       authorityNow: () => this.authorityNow,
       ownRecord: () => ({

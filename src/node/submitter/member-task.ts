@@ -14,16 +14,8 @@ export function buildArrayMemberTask(
   git: FolderGitState,
   self: NodeId,
 ): NewTask {
-  const {
-    on,
-    demand,
-    fallback,
-    mayBind,
-    deadlineUnixMs,
-    retries,
-    isFiller,
-    name = nameOfWork(whole.work),
-  } = whole
+  const { on, demand, fallback, mayBind, deadlineUnixMs, retries, isFiller } = whole
+  const name = whole.name ?? nameOfWork(whole.work)
   const array = present(whole.array, 'the members of an array')
   const index = arrayIndexAt(array, position)
   const machine = array.machines?.[index - 1]

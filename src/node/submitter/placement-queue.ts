@@ -32,6 +32,7 @@ import {
   mayRunOn,
   type PlacementChoice,
   type PlacementPlan,
+  type PlacementPolicy,
   type PlacementTask,
   place,
   placeWaiting,
@@ -154,9 +155,10 @@ export class PlacementQueue {
       this.shortages.set(short.peer, { ...short, ...this.refusalOf(short.peer) })
       this.claims.refused(short.peer)
     }
+    const { remote } = this.init.config
     const task = this.taskOf(record)
     const candidates = this.candidates()
-    const policy = { ...policyOf(this.init.config), exclude: new Set(exclude) }
+    const policy = this.policy(exclude)
     const choice = choose(task, candidates, excludeFailedNodes(record, task, candidates, policy))
     const hold = holdOf(record)
     const before = runsInSessionOrder(record)
@@ -167,12 +169,7 @@ export class PlacementQueue {
     const isHeldBack = hold !== undefined && hold.reason !== 'array_at_work'
     const mayWait = record.demand.noWait !== true || before !== undefined || isHeldBack || isInLine
     if (choice.surface === 'none' && (choice.nearest === undefined || !mayWait)) {
-      const missing = explainBlockingSettings(
-        task,
-        candidates,
-        policy,
-        this.init.config.remote.switchedOffBecause,
-      )
+      const missing = explainBlockingSettings(task, candidates, policy, remote.switchedOffBecause)
       const plan = place(task, candidates, policy)
       // The standard texts of these reasons lack the sizes and names that the user needs.
       const facts = plan.verdicts.flatMap(({ reasons, conditions }) =>
@@ -206,21 +203,13 @@ export class PlacementQueue {
     else if (this.next !== undefined) this.tookTurn(record.demand.session)
     const event = eventOf(choice)
     if (event.type !== 'placed' || choice.reason !== 'local_queue_default') return event
-    const missing = explainBlockingSettings(
-      task,
-      candidates,
-      policy,
-      this.init.config.remote.switchedOffBecause,
-    )
+    const missing = explainBlockingSettings(task, candidates, policy, remote.switchedOffBecause)
     return { ...event, detail: missing && `runs here, because ${missing}` }
   }
 
   /** The cores of the machines that could run the task now, if they were idle. */
   coresFor(about: PlacementFields): number {
-    return countEligibleCores(this.taskOf(about), this.members(), {
-      ...policyOf(this.init.config),
-      exclude: new Set(),
-    })
+    return countEligibleCores(this.taskOf(about), this.members(), this.policy())
   }
 
   /** The current placement plan for a task in any state, and the number of waiting tasks ahead of it. */
@@ -229,7 +218,7 @@ export class PlacementQueue {
     readonly ahead: number | undefined
   } {
     const candidates = this.candidates(about.taskId)
-    const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
+    const policy = this.policy()
     const records = this.records()
     const waiting = waitingForCapacity(records).map((record) => this.waitingOf(record))
     const { turns } = placeWaiting(waiting, candidates, policy, this.shares(records))
@@ -255,13 +244,12 @@ export class PlacementQueue {
 
   /** The placement plan for a task, ignoring the queue. */
   planFor(about: PlacementFields): PlacementPlan {
-    return place(this.taskOf(about), this.members(), { ...policyOf(this.init.config), exclude: new Set() })
+    return place(this.taskOf(about), this.members(), this.policy())
   }
 
   /** Whether any node that `isAsked` selects could run the task, now or after a wait. */
   mayRunOn(about: PlacementFields, isAsked: (peer: PeerId) => boolean): boolean {
-    const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
-    return mayRunOn(this.taskOf(about), this.members(), policy, isAsked)
+    return mayRunOn(this.taskOf(about), this.members(), this.policy(), isAsked)
   }
 
   /** The kind of connection to the node of a task. */
@@ -333,7 +321,7 @@ export class PlacementQueue {
       : new Map()
     const tasks = unplaced.map(({ task }) => task)
     this.toWake = nodes.some(({ sleep }) => sleep !== undefined)
-      ? machinesToWake(tasks, this.candidates(), { ...policyOf(config), exclude: new Set() })
+      ? machinesToWake(tasks, this.candidates(), this.policy())
       : []
     this.claims.scanned(unplaced, ({ task, exclude }) =>
       findWorkersToQueueAt(task, unreserved, { ...policyOf(config), exclude }),
@@ -354,14 +342,17 @@ export class PlacementQueue {
   withGpuKind<About extends PlacementFields>(about: About): About {
     const { demand } = about
     if ((demand.resources?.gpus ?? 0) === 0) return about
-    const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
-    const gpu_kind = resolveGpuKind(placementTaskOf(about), this.members(), policy)
+    const gpu_kind = resolveGpuKind(placementTaskOf(about), this.members(), this.policy())
     if (gpu_kind === undefined) return about
     return { ...about, demand: { ...demand, resources: { ...demand.resources, gpu_kind } } }
   }
 
   private renewClaims(): void {
     if (this.claims.renew()) this.scanIn(CLAIM_AFTER_MS)
+  }
+
+  private policy(exclude: readonly PeerId[] = []): PlacementPolicy {
+    return { ...policyOf(this.init.config), exclude: new Set(exclude) }
   }
 
   private records(): readonly TaskRecord[] {

@@ -114,10 +114,8 @@ export function chooseMemberReservation(
   whole: PlacementFields,
   coresFor: (member: PlacementFields) => number,
 ): MemberReservation {
-  const {
-    array,
-    demand: { resources = {} },
-  } = whole
+  const { array, demand } = whole
+  const { resources = {} } = demand
   const hasOwnGpus = (resources.gpus ?? 0) > 0 && resources.share_gpu !== true
   if (array === undefined || array.atOnce !== undefined || resources.cores !== undefined || hasOwnGpus)
     return 'asked'

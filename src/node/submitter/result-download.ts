@@ -146,11 +146,8 @@ export class ResultDownload {
   private getSilent(attempt: number | undefined): Promise<boolean> {
     const { context, record, report, told } = this.init
     return this.inTurn(async () => {
-      const { earlier = [], folder } = record()
-      const silent = earlier.findLast(
-        ({ outcome, number }) => outcome === undefined && (attempt ?? number) === number,
-      )
-      if (silent === undefined || folder === undefined) return false
+      const silent = this.findUnreported(attempt)
+      if (silent === undefined) return false
       try {
         if (silent.home === undefined)
           told(await context.resultDownloads().bringHome(record(), report, silent), silent.number)
@@ -177,12 +174,17 @@ export class ResultDownload {
     return home
   }
 
+  /** The given or the newest earlier attempt that has a folder but never reported an outcome. */
+  private findUnreported(attempt: number | undefined): EarlierAttempt | undefined {
+    const { earlier = [], folder } = this.init.record()
+    if (folder === undefined) return undefined
+    return earlier.findLast(({ outcome, number }) => outcome === undefined && (attempt ?? number) === number)
+  }
+
   private absence(attempt: number | undefined): CodedError {
-    const { taskId, earlier = [], folder } = this.init.record()
-    const away = earlier.findLast(
-      ({ outcome, number }) => outcome === undefined && (attempt ?? number) === number,
-    )
-    if (away === undefined || folder === undefined) return new CodedError('task.files_absent', { taskId })
+    const { taskId } = this.init.record()
+    const away = this.findUnreported(attempt)
+    if (away === undefined) return new CodedError('task.files_absent', { taskId })
     return new CodedError('task.files_unreported', { taskId, node: away.nodeId })
   }
 

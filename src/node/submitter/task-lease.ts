@@ -25,17 +25,11 @@ const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 8000
 const TAKE_BACK_DEADLINE_MS = 2000
 
-const WITHDRAWN: SubmitterEvent = {
+const barredRun = (reason: 'run_withdrawn' | 'run_too_late'): SubmitterEvent => ({
   type: 'holder-barred',
-  reason: 'run_withdrawn',
-  detail: REASONS.run_withdrawn.sentence,
-}
-
-const TOO_LATE: SubmitterEvent = {
-  type: 'holder-barred',
-  reason: 'run_too_late',
-  detail: REASONS.run_too_late.sentence,
-}
+  reason,
+  detail: REASONS[reason].sentence,
+})
 
 /** Whether it is too late to restart an interrupted scheduled run. Retries after a command failure are exempt. */
 function isTooLateToRepeat({ schedule, attempts, starts, retries }: TaskRecord, now: number): boolean {
@@ -109,8 +103,8 @@ export class TaskLease {
     const record = this.init.record()
     const { taskId, schedule } = record
     const scopeKey = `task:${taskId}` as ScopeKey
-    if (schedule !== undefined && !context.runsSchedulesOf(schedule.author)) return WITHDRAWN
-    if (isTooLateToRepeat(record, context.clock.wall())) return TOO_LATE
+    if (schedule !== undefined && !context.runsSchedulesOf(schedule.author)) return barredRun('run_withdrawn')
+    if (isTooLateToRepeat(record, context.clock.wall())) return barredRun('run_too_late')
     const blocker = await context.rollCall.blockerOf(taskId)
     if (blocker !== undefined) return { type: 'lease-held', detail: blocker }
     const terms = await this.termsFor(holder)
@@ -135,7 +129,7 @@ export class TaskLease {
       const { code, message: detail } = toCodedError(thrown)
       if (code === 'node.stopping') return undefined
       if (code === 'lease.held' || code === 'lease.cooling') return { type: 'lease-held' }
-      if (code === 'schedule.changed' || code === 'schedule.unknown') return WITHDRAWN
+      if (code === 'schedule.changed' || code === 'schedule.unknown') return barredRun('run_withdrawn')
       const reason = blockerOfRefusal(code)
       if (reason !== undefined) return { type: 'holder-barred', reason, detail }
       return await this.unavailable(holder, detail)

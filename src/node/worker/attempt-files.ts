@@ -100,8 +100,8 @@ export class AttemptFiles {
   /** Adds the result files to the outcome. Skipped if processes may still be writing to the folder. */
   collect(outcome: Outcome, ended: (outcome: Outcome) => void): void {
     // A command that ended by itself just before a stop keeps its result.
-    const isOwn = outcome.cause === 'exited' || this.stopped === undefined
-    const isWanted = isOwn || (this.stopped !== undefined && GIVES_RESULTS.has(this.stopped))
+    const isWanted =
+      outcome.cause === 'exited' || this.stopped === undefined || GIVES_RESULTS.has(this.stopped)
     const isResult = isWanted && outcome.cause !== 'lease-lost'
     const collected = isResult ? () => this.withFiles(outcome) : () => this.withLeftFiles(outcome)
     void (outcome.quiet ? collected() : Promise.resolve(outcome)).then((told) => {

@@ -48,7 +48,7 @@ interface AttemptLeasesInit {
   readonly extended: (deadline: ExecutionDeadline) => void
 }
 
-const NEVER = bootMs(Number.MAX_SAFE_INTEGER)
+export const NEVER_DUE = bootMs(Number.MAX_SAFE_INTEGER)
 /** A task that still runs after this time gets its full lease. A shorter task costs the authority no renewal. */
 const FULL_LEASE_AFTER_MS = 250
 /** The timeout of each try to renew an overdue lease. Short, because the quorum may be offline all night. */
@@ -63,7 +63,7 @@ export class AttemptLeases {
   private isOver = false
   private isBound: boolean
   /** An offer that is processed after this time is stale. */
-  private staleAt = NEVER
+  private staleAt = NEVER_DUE
   /** Set when a bound attempt's lease has expired locally. It may still exist at the authority, because a new leader restarts all TTLs. */
   private overdue: { readonly ttlMs: number; readonly tryAt: BootMs } | undefined
 
@@ -112,24 +112,24 @@ export class AttemptLeases {
       return other === undefined ? NO_DEADLINE : { termAt: other.termAt, killAt: other.killAt }
     if (one === undefined) return undefined
     return {
-      termAt: bootMs(Math.min(one.termAt, other?.termAt ?? NEVER)),
-      killAt: bootMs(Math.min(one.killAt, other?.killAt ?? NEVER)),
+      termAt: bootMs(Math.min(one.termAt, other?.termAt ?? NEVER_DUE)),
+      killAt: bootMs(Math.min(one.killAt, other?.killAt ?? NEVER_DUE)),
     }
   }
 
   /** The lease that ends first. The guardian may notice the end before this node does. */
   get first(): 'lease-lost' | 'submitter-lost' {
     const { authority, submitter } = this
-    const authorityEndsAt = this.isBound ? NEVER : (authority?.plan.termAt ?? NEVER)
+    const authorityEndsAt = this.isBound ? NEVER_DUE : (authority?.plan.termAt ?? NEVER_DUE)
     const isSubmitters = submitter !== undefined && submitter.plan.termAt < authorityEndsAt
     return isSubmitters ? 'submitter-lost' : 'lease-lost'
   }
 
   /** `tick` has nothing to do before this time. */
   get dueAt(): BootMs {
-    if (this.isOver) return NEVER
-    const authorityAt = this.authority?.dueAt ?? this.overdue?.tryAt ?? NEVER
-    return bootMs(Math.min(authorityAt, this.submitter?.dueAt ?? NEVER))
+    if (this.isOver) return NEVER_DUE
+    const authorityAt = this.authority?.dueAt ?? this.overdue?.tryAt ?? NEVER_DUE
+    return bootMs(Math.min(authorityAt, this.submitter?.dueAt ?? NEVER_DUE))
   }
 
   /** Renews the leases that are due. @returns which lease was lost, if any. A loss is reported once and stops all renewals. */

@@ -28,11 +28,7 @@ export class AttemptTable {
   inside({ task: { record } }: WorkerAttempt): readonly WorkerAttempt[] {
     const around = executionIdOf(record)
     return [...this.live].filter(
-      ({
-        task: {
-          record: { work },
-        },
-      }) => work !== undefined && commandOf(work)?.inside === around,
+      ({ task }) => task.record.work && commandOf(task.record.work)?.inside === around,
     )
   }
 

@@ -2,11 +2,11 @@
  * Ends an attempt for reasons other than its leases and its submitter: the deadline of the task, and admin orders (ADR
  * 0011).
  */
-import { type BootMs, bootMs, type Clock } from '../../base/index.ts'
+
+import type { BootMs, Clock } from '../../base/index.ts'
 import { type AdminState, isDrainOver } from '../../membership/index.ts'
 import { hasTerminal, type OfferedTask, type OfferRecord, type StopCause } from '../../task/index.ts'
-
-const NEVER = bootMs(Number.MAX_SAFE_INTEGER)
+import { NEVER_DUE } from './attempt-leases.ts'
 
 type OrderedEnd = 'drain-deadline' | 'quarantined'
 
@@ -16,7 +16,7 @@ export class AttemptWatch {
   /** `tick` has nothing to do before this time, unless an admin order arrives. */
   readonly dueAt: BootMs
 
-  constructor(clock: Clock, adminState: () => AdminState, { deadlineAt = NEVER }: OfferRecord) {
+  constructor(clock: Clock, adminState: () => AdminState, { deadlineAt = NEVER_DUE }: OfferRecord) {
     this.clock = clock
     this.adminState = adminState
     this.dueAt = deadlineAt
@@ -24,7 +24,8 @@ export class AttemptWatch {
 
   /** Whether the node may keep a lease: it is neither quarantined nor retired. */
   get mayRenew(): boolean {
-    return mayRenew(this.adminState())
+    const { isQuarantined, isRetired } = this.adminState()
+    return !isQuarantined && !isRetired
   }
 
   /** The cause to report when a lease is lost now. */
@@ -51,5 +52,3 @@ export class AttemptWatch {
 
 /** A terminal lets its user start new work at any time, so quarantine ends terminal tasks at once. */
 const isOpenTo = ({ work }: OfferRecord): boolean => work !== undefined && hasTerminal(work)
-
-const mayRenew = ({ isQuarantined, isRetired }: AdminState): boolean => !isQuarantined && !isRetired

@@ -15,10 +15,6 @@ export class OfferJournal {
     this.store = store
   }
 
-  get hasNotices(): boolean {
-    return this.noted.size > 0
-  }
-
   /** Durable when it resolves. @throws CodedError `store.write_failed` */
   write(key: string, value: Uint8Array): Promise<void> {
     this.noted.delete(key)
@@ -31,7 +27,7 @@ export class OfferJournal {
 
   /** Writes all buffered changes. @throws CodedError `store.write_failed` */
   async flush(): Promise<void> {
-    if (this.hasNotices) await this.store.write(this.takeNotices())
+    if (this.noted.size > 0) await this.store.write(this.takeNotices())
   }
 
   private takeNotices(): { readonly key: string; readonly value: Uint8Array | undefined }[] {

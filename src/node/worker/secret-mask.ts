@@ -37,9 +37,7 @@ export class SecretMask {
   /** Whether bytes are held back but match at most half of any secret, as the last letter of a prompt might. */
   get holdsLittle(): boolean {
     const { tail, held, patterns } = this
-    return (
-      held.length > 0 && patterns.every(({ bytes }) => (beginningAtEnd(tail, bytes) ?? 0) * 2 <= bytes.length)
-    )
+    return held.length > 0 && patterns.every(({ bytes }) => beginningAtEnd(tail, bytes) * 2 <= bytes.length)
   }
 
   get holds(): boolean {
@@ -59,7 +57,7 @@ export class SecretMask {
         end = at + bytes.length
         this.found.add(name)
       }
-      open = Math.max(open, beginningAtEnd(raw, bytes) ?? 0)
+      open = Math.max(open, beginningAtEnd(raw, bytes))
     }
     const end = Math.max(passed, raw.length - open)
     this.tail = raw.subarray(raw.length - open)
@@ -76,12 +74,12 @@ export class SecretMask {
 }
 
 /** The length of the longest suffix of `bytes` that is a proper prefix of `value`. */
-function beginningAtEnd(bytes: Buffer, value: Buffer): number | undefined {
+function beginningAtEnd(bytes: Buffer, value: Buffer): number {
   const first = value.subarray(0, 1)
   const from = Math.max(0, bytes.length - value.length + 1)
   for (let at = bytes.indexOf(first, from); at >= 0; at = bytes.indexOf(first, at + 1))
     if (value.compare(bytes, at, bytes.length, 0, bytes.length - at) === 0) return bytes.length - at
-  return undefined
+  return 0
 }
 
 /** Masks the secrets in a text, including a partial secret at the end of a truncated text. */

@@ -36,7 +36,7 @@ import { ON_DEMAND_DIAL_TIMEOUT_MS } from '../transport/demand-queue.ts'
 import { AttemptExecution } from './attempt-execution.ts'
 import { attemptFiles } from './attempt-files.ts'
 import { AttemptInput } from './attempt-input.ts'
-import { AttemptLeases, type LeaseRenewal } from './attempt-leases.ts'
+import { AttemptLeases, type LeaseRenewal, NEVER_DUE } from './attempt-leases.ts'
 import type { AttemptOutput, SendOutput } from './attempt-output.ts'
 import { AttemptWatch } from './attempt-watch.ts'
 import { executionIdOf } from './execution-spec.ts'
@@ -49,8 +49,7 @@ import type { WorkerContext } from './worker-context.ts'
 /** How long start and result messages are delayed for batching while more offers are queued on this worker. */
 const BUSY_START_MS = 100
 const BUSY_RESULT_MS = 80
-
-const NEVER = bootMs(Number.MAX_SAFE_INTEGER)
+const NO_FILE_PROGRESS = { files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 }
 
 /** The parts of the node that an attempt uses, and callbacks to its worker. */
 export interface AttemptContext extends WorkerContext {
@@ -73,7 +72,7 @@ export class WorkerAttempt {
   private readonly masked: MaskedOutput | undefined
   private readonly execution: AttemptExecution
   private chain: Promise<void> = Promise.resolve()
-  private keptUntil = NEVER
+  private keptUntil = NEVER_DUE
   /** The start message, while it waits to be sent. */
   private untold: TaskMessage | undefined
 
@@ -115,7 +114,7 @@ export class WorkerAttempt {
   /** `tick` has nothing to do before this time, unless an order arrives. */
   get dueAt(): BootMs {
     const own = this.ended ? this.keptUntil : this.watch.dueAt
-    return bootMs(Math.min(own, this.leases?.dueAt ?? NEVER))
+    return bootMs(Math.min(own, this.leases?.dueAt ?? NEVER_DUE))
   }
 
   /** Handles the event after the earlier ones; resolves when its effects are carried out. */
@@ -298,7 +297,7 @@ export class WorkerAttempt {
     if (message.type === 'remote_task_result') this.untold = undefined
     this.tell()
     const { submitter } = this.task
-    if (!this.isReachable()) transport.want(submitter, ON_DEMAND_DIAL_TIMEOUT_MS)
+    if (!this.isSubmitterConnected()) transport.want(submitter, ON_DEMAND_DIAL_TIMEOUT_MS)
     else if (message.type === 'remote_task_result' && this.isOneOfMany)
       link.sendSoon(submitter, message, BUSY_RESULT_MS)
     else link.send(submitter, message)
@@ -311,7 +310,7 @@ export class WorkerAttempt {
     )
   }
 
-  private isReachable(): boolean {
+  isSubmitterConnected(): boolean {
     const { transport } = this.context
     const { submitter } = this.task
     return submitter === transport.self || transport.isConnected(submitter)
@@ -417,16 +416,7 @@ export class WorkerAttempt {
       files: attemptFiles(context, this.task.record, (going) =>
         this.say({ type: 'remote_task_files', ...this.names(), ...going }),
       ),
-      onPull: (pull) =>
-        this.say({
-          type: 'remote_task_files',
-          ...this.names(),
-          files: 0,
-          filesTotal: 0,
-          bytes: 0,
-          bytesTotal: 0,
-          pull,
-        }),
+      onPull: (pull) => this.say({ type: 'remote_task_files', ...this.names(), ...NO_FILE_PROGRESS, pull }),
       onStarted: (pid) => this.handle({ type: 'started', pid }),
       onEnded: (outcome) => {
         // Close the output only here: an interrupt leaves it open, so that nothing is dropped while the command saves its work.
@@ -458,7 +448,7 @@ export class WorkerAttempt {
       clock: this.context.clock,
       isOnDisk,
       open: () => this.context.outputs.open(executionIdOf(this.task.record)),
-      isConnected: () => this.isReachable(),
+      isConnected: () => this.isSubmitterConnected(),
       send: this.sendOutput,
       onProblem: (thrown) => this.spoolFailed(thrown),
     })

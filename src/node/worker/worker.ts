@@ -151,7 +151,7 @@ export class Worker {
     for (const attempt of attempts) {
       if (!attempt.ended) continue
       void attempt.keepAgain().then(() => this.watch(attempt))
-      if (this.canReach(attempt)) attempt.submitterBack()
+      if (attempt.isSubmitterConnected()) attempt.submitterBack()
     }
     await Promise.all(
       attempts
@@ -503,11 +503,6 @@ export class Worker {
   private attemptOf(from: PeerId, message: TaskMessage): WorkerAttempt | undefined {
     const attempt = this.attemptTable.get(keyOf(message))
     return attempt?.task.submitter === from ? attempt : undefined
-  }
-
-  private canReach({ task }: WorkerAttempt): boolean {
-    const { transport } = this.init
-    return task.submitter === transport.self || transport.isConnected(task.submitter)
   }
 
   /**
