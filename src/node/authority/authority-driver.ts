@@ -98,7 +98,7 @@ export class AuthorityDriver {
   /** Resolves when a leader other than `notLeader` is known, or after `timeoutMs`, so that callers need not poll during an election. */
   leaderUpdate(notLeader: PeerId | undefined, timeoutMs: number): Promise<void> {
     if (this.leaderWaits.size >= LIMITS.leaderWaitsMax) return Promise.resolve()
-    const waitMs = this.isNew(notLeader) ? Math.min(timeoutMs, KNOWN_LEADER_MS) : timeoutMs
+    const waitMs = this.knowsOtherLeader(notLeader) ? Math.min(timeoutMs, KNOWN_LEADER_MS) : timeoutMs
     return new Promise((resolve) => {
       const end = (): void => {
         cancel()
@@ -220,7 +220,7 @@ export class AuthorityDriver {
     if (event.type === 'lease-granted' || event.type === 'lease-renewed') {
       const isOfClient = event.lease.client !== undefined && proposedAt !== undefined
       this.expiry.start(event.lease, isOfClient ? proposedAt : this.init.clock.now())
-      this.keepTime()
+      this.startTicks()
     }
   }
 
@@ -231,7 +231,7 @@ export class AuthorityDriver {
     if (governs && this.governing !== term) {
       this.governing = term
       this.expiry.begin(this.init.machine.leases(), this.init.clock.now())
-      this.keepTime()
+      this.startTicks()
       this.init.logger.info({ term }, 'this node is now the leader of the lease authority')
     } else if (!governs && this.governing !== undefined) {
       this.governing = undefined
@@ -239,16 +239,16 @@ export class AuthorityDriver {
       this.init.logger.info({ term }, 'this node is not the leader of the lease authority any more')
     }
     if (role !== 'leader') this.dropPending()
-    for (const { notLeader, end } of this.leaderWaits) if (this.isNew(notLeader)) end()
+    for (const { notLeader, end } of this.leaderWaits) if (this.knowsOtherLeader(notLeader)) end()
   }
 
-  private isNew(notLeader: PeerId | undefined): boolean {
+  private knowsOtherLeader(notLeader: PeerId | undefined): boolean {
     const { leader } = this
     return leader !== undefined && leader !== notLeader
   }
 
   /** Checks for expired leases while there are any. */
-  private keepTime(): void {
+  private startTicks(): void {
     this.cancelTick ??= this.init.scheduler.every(EXPIRY_TICK_MS, () => {
       if (this.expiry.isIdle) this.stopTicks()
       else this.expireDue()

@@ -3,7 +3,7 @@
  * write and one commit at the leader. A batch is sent once all input that arrived with its first request has been handled. Under light
  * load, no request waits.
  *
- * With at least `CROWD` requests in flight, a batch waits until it is as large as their number, or until some of them are answered. So
+ * With at least `BATCHING_THRESHOLD` requests in flight, a batch waits until it is as large as their number, or until some of them are answered. So
  * the requests form two alternating halves: one is committed while the other accumulates. Each batch costs three machines a message, a
  * write and a wake-up regardless of its size, so fewer batches are faster when the CPU is the bottleneck. (A fixed delay would be too
  * short for a busy machine, or too long for an idle one.)
@@ -22,9 +22,9 @@ import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { type AuthorityReply, PROPOSE } from './authority-protocol.ts'
 
 /** With fewer requests in flight than this, waiting for a larger batch costs more than it saves. */
-const CROWD = 16
+const BATCHING_THRESHOLD = 16
 /** The longest that a batch is held back. After this time the requests in flight are overdue and not worth waiting for. */
-const COMPANY_MS_MAX = 8
+const BATCH_DELAY_MS_MAX = 8
 
 const NOTHING = new Uint8Array()
 
@@ -48,7 +48,7 @@ export class AuthorityForwarding {
   private readonly waiting = new Map<PeerId, Waiting[]>()
   /** The number of requests in flight, to any leader. */
   private unanswered = 0
-  private isLooking = false
+  private isPollScheduled = false
   private cancelPause: StopTimer | undefined
 
   /** @param answerHere `undefined` if this node never leads. */
@@ -81,10 +81,10 @@ export class AuthorityForwarding {
 
   /** Schedules `poll` to run after all input that has already arrived has been handled. */
   private pollSoon(): void {
-    if (this.isLooking) return
-    this.isLooking = true
+    if (this.isPollScheduled) return
+    this.isPollScheduled = true
     this.scheduler.after(0, () => {
-      this.isLooking = false
+      this.isPollScheduled = false
       this.poll()
     })
   }
@@ -94,15 +94,15 @@ export class AuthorityForwarding {
     for (const waiting of this.waiting.values()) count += waiting.length
     if (count === 0) return
     const isLarge = count >= this.unanswered && !this.waiting.has(this.self)
-    if (this.unanswered < CROWD || isLarge) this.flush()
-    else this.cancelPause ??= this.scheduler.after(COMPANY_MS_MAX, () => this.flush())
+    if (this.unanswered < BATCHING_THRESHOLD || isLarge) this.flush()
+    else this.cancelPause ??= this.scheduler.after(BATCH_DELAY_MS_MAX, () => this.flush())
   }
 
   private flush(): void {
     this.cancelPause?.()
     this.cancelPause = undefined
     for (const [leader, all] of this.waiting) {
-      const waiting = this.answersItself(leader) ? all.splice(0, this.half(all.length)) : all.splice(0)
+      const waiting = this.answersItself(leader) ? all.splice(0, this.batchSize(all.length)) : all.splice(0)
       if (all.length === 0) this.waiting.delete(leader)
       for (let first = 0; first < waiting.length; ) {
         const end = endOfBatch(waiting, first)
@@ -110,13 +110,13 @@ export class AuthorityForwarding {
         first = end
       }
     }
-    if (this.waiting.size > 0) this.cancelPause = this.scheduler.after(COMPANY_MS_MAX, () => this.flush())
+    if (this.waiting.size > 0) this.cancelPause = this.scheduler.after(BATCH_DELAY_MS_MAX, () => this.flush())
   }
 
   /** How many waiting requests to send. Under load, at most half of all open ones, so that one half queues while the other is in flight. */
-  private half(waiting: number): number {
-    const crowd = waiting + this.unanswered
-    return crowd < 2 * CROWD ? waiting : Math.ceil(crowd / 2)
+  private batchSize(waiting: number): number {
+    const total = waiting + this.unanswered
+    return total < 2 * BATCHING_THRESHOLD ? waiting : Math.ceil(total / 2)
   }
 
   private async send(leader: PeerId, batch: readonly Waiting[]): Promise<void> {

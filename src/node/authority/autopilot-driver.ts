@@ -105,7 +105,7 @@ export class AutopilotDriver {
     try {
       while (!this.isForgotten(peer)) {
         this.remove(peer)
-        await this.change()
+        await this.nextChange()
       }
       // A leader that was replaced without noticing must not confirm its configuration.
       await this.init.readBarrier()
@@ -118,9 +118,9 @@ export class AutopilotDriver {
 
   /** On shutdown, transfers leadership to the voter with the newest log, so that the mesh need not wait for an election timeout. */
   async handOver(): Promise<void> {
-    if (!this.transfer(this.heirs(), 'this node stops')) return
+    if (!this.transfer(this.successors(), 'this node stops')) return
     // The core abandons a transfer after an election timeout, so this loop also ends if the transfer fails.
-    while (this.init.core.status.transferTo !== undefined) await this.change()
+    while (this.init.core.status.transferTo !== undefined) await this.nextChange()
   }
 
   /**
@@ -132,26 +132,26 @@ export class AutopilotDriver {
     if (now < this.nextStepDownAt || !isBarred(core.status.self)) return
     // Nothing can be proposed during a transfer, so a failed one must not be repeated at once.
     this.nextStepDownAt = now + STEP_DOWN_EVERY_MS
-    const heirs = this.heirs().filter((peer) => !isBarred(peer))
-    this.transfer(heirs, 'an admin order keeps new work from this node, or its clock is wrong')
+    const successors = this.successors().filter((peer) => !isBarred(peer))
+    this.transfer(successors, 'an admin order keeps new work from this node, or its clock is wrong')
   }
 
   /** A leader that is far from most voters transfers leadership to one that is near them. */
   private moveNearer(): void {
-    const heir = this.place.poll((peer) => this.mayTakeOver(peer))
-    if (heir !== undefined && this.isFinal && this.mayTakeOver(heir))
-      this.transfer([heir], 'most voters are nearer to it')
+    const successor = this.place.poll((peer) => this.mayTakeOver(peer))
+    if (successor !== undefined && this.isConfigurationStable && this.mayTakeOver(successor))
+      this.transfer([successor], 'most voters are nearer to it')
   }
 
   /** The peer is connected, up to date, and stays a voter. */
   private mayTakeOver(peer: PeerId): boolean {
     const { isBarred, wishOf } = this.init
-    const isReady = this.heirs().includes(peer) && this.health.of(peer)?.caughtUpSince !== undefined
+    const isReady = this.successors().includes(peer) && this.health.of(peer)?.caughtUpSince !== undefined
     return isReady && !isBarred(peer) && wishOf(peer).policy !== 'never'
   }
 
   /** Connected voters, the newest log first; none unless this node leads. */
-  private heirs(): readonly PeerId[] {
+  private successors(): readonly PeerId[] {
     const { role, progress, configuration } = this.init.core.status
     if (role !== 'leader') return []
     return [...progress]
@@ -160,28 +160,28 @@ export class AutopilotDriver {
       .map(([peer]) => peer)
   }
 
-  private transfer([heir]: readonly PeerId[], why: string): boolean {
+  private transfer([successor]: readonly PeerId[], why: string): boolean {
     const { core, logger, kick } = this.init
-    if (heir === undefined || !core.transferLeadership(heir).accepted) return false
-    logger.info({ to: heir, why }, 'this node hands the leadership of the lease authority over')
+    if (successor === undefined || !core.transferLeadership(successor).accepted) return false
+    logger.info({ to: successor, why }, 'this node hands the leadership of the lease authority over')
     kick()
     return true
   }
 
-  private change(): Promise<void> {
+  private nextChange(): Promise<void> {
     return new Promise((resolve) => this.waiting.push(resolve))
   }
 
   private isForgotten(peer: PeerId): boolean {
     const { role, configuration, self } = this.init.core.status
     if (role !== 'leader') throw new CodedError('authority.not_leader', { peer: self })
-    return !isMember(configuration, peer) && this.isFinal
+    return !isMember(configuration, peer) && this.isConfigurationStable
   }
 
   private remove(peer: PeerId): void {
     const { core, logger, kick } = this.init
     const { configuration } = core.status
-    if (!isMember(configuration, peer) || !this.isFinal) return
+    if (!isMember(configuration, peer) || !this.isConfigurationStable) return
     const others = (peers: readonly PeerId[]): readonly PeerId[] => peers.filter((other) => other !== peer)
     const wanted = { voters: others(configuration.voters), learners: others(configuration.learners) }
     if (!core.proposeConfiguration(wanted).accepted) return
@@ -193,7 +193,7 @@ export class AutopilotDriver {
   }
 
   /** No change of the configuration is under way. */
-  private get isFinal(): boolean {
+  private get isConfigurationStable(): boolean {
     const { configuration, configurationIndex, commitIndex } = this.init.core.status
     return configuration.votersOutgoing.length === 0 && configurationIndex <= commitIndex
   }
@@ -220,7 +220,7 @@ export class AutopilotDriver {
         ? []
         : [{ ...health, ...wishOf(peer), kind: kindOf(peer), peer, name: nodeId }]
     })
-    const isPending = !this.isFinal || transferTo !== undefined
+    const isPending = !this.isConfigurationStable || transferTo !== undefined
     const { voters, learners } = configuration
     return { self, voters, learners, isPending, peers }
   }

@@ -52,18 +52,18 @@ interface DiskHistoryInit {
 }
 
 export class DiskHistory {
-  readonly lives: PeerGenerations
+  readonly generations: PeerGenerations
   private readonly init: DiskHistoryInit
   private readonly introductions: Introductions
   private readonly rejoining: Rejoining
   private readonly parts: DiskHistoryParts
   /** Other nodes that are waiting to rejoin, with the reason that each last reported. */
-  private readonly told = new Map<PeerId, RejoinReason>()
+  private readonly rejoiningPeers = new Map<PeerId, RejoinReason>()
   /** This node runs on a copy of another node's folder, and has to stop. */
   private isCopy = false
   /** Another process that ran on a copy of this node's data folder and had to stop. */
   private copy: DuplicateProcess | undefined
-  private copyToldUntil = 0
+  private copyReportedUntil = 0
 
   constructor(init: DiskHistoryInit, parts: DiskHistoryParts) {
     this.init = init
@@ -71,7 +71,7 @@ export class DiskHistory {
     const { core, events, rpc, features } = parts
     const logger = init.logger.child({ room: 'disk' })
     this.parts = parts
-    this.lives = new PeerGenerations({
+    this.generations = new PeerGenerations({
       ...init,
       rpc,
       logger,
@@ -117,17 +117,17 @@ export class DiskHistory {
 
   /** The address of this node's duplicate, for the node record. The duplicate stops once one peer detects it, so others may never see it. */
   get copyAddress(): readonly string[] | undefined {
-    return this.init.clock.now() < this.copyToldUntil ? this.copy?.addresses.slice(0, 1) : undefined
+    return this.init.clock.now() < this.copyReportedUntil ? this.copy?.addresses.slice(0, 1) : undefined
   }
 
   /** Records an event for the user when `peer` reports data loss on its disk, and another when it has rejoined. */
   heardRecord(peer: PeerId, { rejoining }: NodeRecord): void {
     const { events } = this.parts
-    const before = this.told.get(peer)
+    const before = this.rejoiningPeers.get(peer)
     if (rejoining === 'older' || rejoining === 'lost') {
-      this.told.set(peer, rejoining)
+      this.rejoiningPeers.set(peer, rejoining)
       if (before === undefined) events.rejoining(peer, rejoining)
-    } else if (this.told.delete(peer)) events.rejoined(peer)
+    } else if (this.rejoiningPeers.delete(peer)) events.rejoined(peer)
   }
 
   start(): void {
@@ -175,7 +175,7 @@ export class DiskHistory {
 
   /** Peers that run as two processes: those that this node detected, and those of `members` whose record reports a copy. */
   private doubledPeers(members: readonly MemberView[]): readonly DuplicatedPeer[] {
-    const met = this.lives.doubled()
+    const met = this.generations.doubled()
     const told = members.flatMap(({ peer, self, status, record }): DuplicatedPeer[] =>
       record?.copy_at && status === 'alive' && !self && !met.some((one) => one.peer === peer)
         ? [{ peer, addresses: [record.addresses ?? [], record.copy_at] }]
@@ -205,7 +205,7 @@ export class DiskHistory {
     const own = this.init.ownRecord(0).addresses ?? []
     if (this.copy === undefined) {
       this.parts.events.doubled(peerId, [own, double.addresses])
-      this.copyToldUntil = this.init.clock.now() + DUPLICATE_WARNING_MS
+      this.copyReportedUntil = this.init.clock.now() + DUPLICATE_WARNING_MS
     }
     this.copy = double
   }

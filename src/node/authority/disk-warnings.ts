@@ -58,21 +58,21 @@ export function diskWarnings(disks: Disks): readonly DiskWarning[] {
     hint: 'On each other machine, stop the node, run `populi store rejoin --force`, and start the node again',
   }
   const copies = [
-    ...(copy === undefined ? [] : [twice(name(self), 'here', copy.addresses)]),
+    ...(copy === undefined ? [] : [duplicateWarning(name(self), 'here', copy.addresses)]),
     ...doubled.map(({ peer, addresses: [first, second] }) =>
-      twice(name(peer), `at ${places(first)}`, second),
+      duplicateWarning(name(peer), `at ${formatAddresses(first)}`, second),
     ),
   ]
   return [...rejoining, ...(isOldAndAlone ? [alone] : []), ...copies]
 }
 
-function twice(name: string, where: string, copy: readonly string[]): DiskWarning {
+function duplicateWarning(name: string, where: string, copy: readonly string[]): DiskWarning {
   return {
     code: 'node.doubled',
-    message: `${name} runs on two machines, because its data directory was copied. The node ${where} continues, and the copy at ${places(copy)} has to stop`,
+    message: `${name} runs on two machines, because its data directory was copied. The node ${where} continues, and the copy at ${formatAddresses(copy)} has to stop`,
     hint: 'To make the copy a machine of its own, run `populi invite` here, and then `populi up --new-key` there',
   }
 }
 
-const places = (addresses: readonly string[]): string =>
+const formatAddresses = (addresses: readonly string[]): string =>
   addresses.length === 0 ? 'an unknown address' : addresses.join(' ')

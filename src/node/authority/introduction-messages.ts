@@ -37,7 +37,7 @@ const versionFactsSchema = z.object({
 })
 export type VersionFacts = Readonly<z.output<typeof versionFactsSchema>>
 
-const recollectionSchema = z.object({
+const replySchema = z.object({
   /** The process that this reply is meant for. */
   process: processName,
   /** The highest Raft term and log position that other processes with the same identity have reported. */
@@ -50,13 +50,13 @@ const recollectionSchema = z.object({
   /** Another process with the same identity is running, too. */
   double: z.object({ addresses, isFirst: z.boolean() }).optional(),
 })
-export type IntroductionReply = Readonly<z.output<typeof recollectionSchema>>
+export type IntroductionReply = Readonly<z.output<typeof replySchema>>
 
 /** Asks a peer what it remembers of this node. A peer that does not support the request is treated as remembering nothing. */
 export const INTRODUCE = peerRequest('raft.introduce', {
   roles: ALL,
   input: introductionSchema,
-  output: recollectionSchema,
+  output: replySchema,
 })
 /** Asks for the name of the process at the other end of the connection. */
 export const PROCESS_NAME = peerRequest('raft.name', { roles: ALL, input: EMPTY_BODY, output: processName })

@@ -87,7 +87,7 @@ interface PeerGenerationsInit {
 export class PeerGenerations {
   private readonly init: PeerGenerationsInit
   /** The known processes of each peer, newest last. */
-  private readonly lives = new Map<PeerId, readonly PeerGeneration[]>()
+  private readonly byPeer = new Map<PeerId, readonly PeerGeneration[]>()
   private readonly proofs = new Map<PeerId, Proof>()
   private savedVersion = 0
   private isSaving = false
@@ -97,14 +97,19 @@ export class PeerGenerations {
     const { rpc, transport, clock, meta } = init
     const kept = meta.get(META_KEY)
     for (const { peer, lives } of kept === undefined ? [] : decodePeerGenerations(kept))
-      this.lives.set(
+      this.byPeer.set(
         peerId(peer),
-        lives.map((life) => ({ ...life, startedAt: undefined, seenAt: undefined, addresses: [] })),
+        lives.map((generation) => ({
+          ...generation,
+          startedAt: undefined,
+          seenAt: undefined,
+          addresses: [],
+        })),
       )
     transport.onPeer((event) => {
       if (event.type === 'connected') return
       // If this node closed the connection, for example because a new one replaced it, the peer's process may still be running.
-      this.newestWas(event.peer, event.byPeer ? undefined : clock.now())
+      this.setLastSeen(event.peer, event.byPeer ? undefined : clock.now())
     })
     rpc.handle(INTRODUCE, (introduction, from) => this.meet(from, introduction))
   }
@@ -120,10 +125,10 @@ export class PeerGenerations {
   /** Discards the Raft state that `peer` reported. The peer is rejoining, so nothing depends on that state any more. */
   forget(peer: PeerId): void {
     this.init.core.pledges.forget(peer)
-    const lives = this.lives.get(peer) ?? []
-    this.lives.set(
+    const known = this.byPeer.get(peer) ?? []
+    this.byPeer.set(
       peer,
-      lives.map((life) => ({ ...life, pledge: NO_PLEDGE })),
+      known.map((generation) => ({ ...generation, pledge: NO_PLEDGE })),
     )
     this.save()
   }
@@ -150,7 +155,7 @@ export class PeerGenerations {
   private async write(): Promise<void> {
     const { meta, core } = this.init
     this.savedVersion = core.pledges.version
-    const peers = new Set([...this.lives.keys(), ...core.pledges.peers()])
+    const peers = new Set([...this.byPeer.keys(), ...core.pledges.peers()])
     const kept = [...peers].map((peer) => ({
       peer,
       lives: this.generationsOf(peer)
@@ -160,15 +165,15 @@ export class PeerGenerations {
     await meta.put(META_KEY, encodePeerGenerations(kept.filter(({ lives }) => lives.length > 0)))
   }
 
-  private newestWas(peer: PeerId, seenAt: number | undefined): void {
-    const lives = this.lives.get(peer) ?? []
-    const newest = lives.at(-1)
-    if (newest !== undefined) this.lives.set(peer, [...lives.slice(0, -1), { ...newest, seenAt }])
+  private setLastSeen(peer: PeerId, seenAt: number | undefined): void {
+    const known = this.byPeer.get(peer) ?? []
+    const newest = known.at(-1)
+    if (newest !== undefined) this.byPeer.set(peer, [...known.slice(0, -1), { ...newest, seenAt }])
   }
 
   /** The known processes of `peer`. The Raft core's latest pledge is merged into the newest one. */
   private generationsOf(peer: PeerId): readonly PeerGeneration[] {
-    const known = this.lives.get(peer) ?? []
+    const known = this.byPeer.get(peer) ?? []
     const heard = this.init.core.pledges.of(peer)
     const newest = known.at(-1)
     // A node that never introduces itself runs an older version.
@@ -184,22 +189,23 @@ export class PeerGenerations {
     const { process, upMs, addresses } = introduction
     const known = this.generationsOf(peer)
     const before = known.at(-1)
-    const own = known.find((life) => life.process === process)
-    const others = known.filter((life) => life !== own)
+    const own = known.find((generation) => generation.process === process)
+    const others = known.filter((generation) => generation !== own)
     const now = clock.now()
     const pledge = own?.pledge ?? NO_PLEDGE
-    const life: PeerGeneration = { process, startedAt: now - upMs, addresses, pledge, seenAt: now }
-    this.lives.set(peer, [...others, life].slice(-LIMITS.peerGenerationsMax))
+    const generation: PeerGeneration = { process, startedAt: now - upMs, addresses, pledge, seenAt: now }
+    this.byPeer.set(peer, [...others, generation].slice(-LIMITS.peerGenerationsMax))
     // Messages of the peer belong to this process from now on.
     core.pledges.forget(peer)
     // Ignore a previous process that is known only from disk: it may have ended long ago.
     const isBack = own !== undefined && before !== own && before?.startedAt !== undefined
-    if (isBack && (await this.isThere(peer, process))) this.prove(peer, life, before)
+    if (isBack && (await this.confirmsName(peer, process))) this.recordDuplicate(peer, generation, before)
     return {
       process,
       pledge: others.reduce((most, { pledge }) => laterPledge(most, pledge), NO_PLEDGE),
       isSucceeding: others.some(
-        (other) => now - (other.seenAt ?? Number.NEGATIVE_INFINITY) < SUCCESSION_MS && isBefore(other, life),
+        (other) =>
+          now - (other.seenAt ?? Number.NEGATIVE_INFINITY) < SUCCESSION_MS && isBefore(other, generation),
       ),
       othersVoteAt: this.othersVoteAt(peer),
       version: this.init.version(),
@@ -213,7 +219,7 @@ export class PeerGenerations {
     return others.length > 0 && configurationIndex <= commitIndex ? configurationIndex : logIndex(0)
   }
 
-  private async isThere(peer: PeerId, process: ProcessName): Promise<boolean> {
+  private async confirmsName(peer: PeerId, process: ProcessName): Promise<boolean> {
     const { rpc } = this.init
     try {
       return (await rpc.request(peer, PROCESS_NAME, undefined, NAME_MS)) === process
@@ -222,7 +228,7 @@ export class PeerGenerations {
     }
   }
 
-  private prove(peer: PeerId, one: PeerGeneration, other: PeerGeneration): void {
+  private recordDuplicate(peer: PeerId, one: PeerGeneration, other: PeerGeneration): void {
     const { clock, logger, onDoubled } = this.init
     const [first, second] = isBefore(one, other) ? [one, other] : [other, one]
     const isKnown = this.proofs.get(peer)?.second.process === second.process
@@ -248,7 +254,7 @@ export class PeerGenerations {
 /** Whether `one` started before `other`. The earlier process keeps running, because it is taken to be the original. */
 function isBefore(one: PeerGeneration, other: PeerGeneration): boolean {
   // A process that is known only from disk is older than any process first seen in this run.
-  const startedAt = (life: PeerGeneration): number => life.startedAt ?? Number.NEGATIVE_INFINITY
+  const startedAt = (generation: PeerGeneration): number => generation.startedAt ?? Number.NEGATIVE_INFINITY
   const aheadMs = startedAt(other) - startedAt(one)
   return Math.abs(aheadMs) > TOGETHER_MS ? aheadMs > 0 : one.process < other.process
 }

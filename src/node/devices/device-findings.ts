@@ -29,16 +29,16 @@ export type ReadySample = Extract<DriverSample, { state: 'ready' }>
 export function findUnreleasedDevices(
   { devices }: ReadySample,
   processes: readonly ProcessIdentity[],
-  livesAs: (pid: number) => number | undefined,
+  startTicksOf: (pid: number) => number | undefined,
 ): readonly DeviceFinding[] {
   const ours = new Map(processes.map(({ pid, startTicks }) => [pid, startTicks]))
-  return devices.flatMap((device) => findingOf(device, ours, livesAs) ?? [])
+  return devices.flatMap((device) => findingOf(device, ours, startTicksOf) ?? [])
 }
 
 function findingOf(
   device: Device,
   ours: ReadonlyMap<number, number>,
-  livesAs: (pid: number) => number | undefined,
+  startTicksOf: (pid: number) => number | undefined,
 ): DeviceFinding | undefined {
   const uuid = uuidOf(device)
   const listed = device.processes
@@ -51,8 +51,8 @@ function findingOf(
   const held = listed.value.filter(({ pid }) => {
     const startTicks = ours.get(pid)
     if (startTicks === undefined) return false
-    const lives = livesAs(pid)
-    return lives === undefined || lives === startTicks
+    const currentTicks = startTicksOf(pid)
+    return currentTicks === undefined || currentTicks === startTicks
   })
   if (held.length === 0) return undefined
   const named = held.map(({ pid, usedBytes }) =>

@@ -235,9 +235,9 @@ export class DeviceWatch {
     const sample = await this.probe(false)
     this.isProbing = false
     if (this.stopped) return
-    this.mayRest(sample)
+    this.restIfUnused(sample)
     if (sample.state === 'absent') for (const { uuid } of this.held.list()) this.release(uuid)
-    if (sample.state === 'ready') for (const device of this.held.list()) this.judgeAgain(device, sample)
+    if (sample.state === 'ready') for (const device of this.held.list()) this.recheckWithheld(device, sample)
     if (sample.state === 'outdated')
       this.withhold([{ uuid: this.everyDevice, reason: 'gpu_driver_updated', detail: sample.reason }], [])
   }
@@ -251,7 +251,7 @@ export class DeviceWatch {
   }
 
   /** Lets devices sleep when no process uses them. */
-  private mayRest(sample: DriverSample): void {
+  private restIfUnused(sample: DriverSample): void {
     const { driver, clock, desktopMib } = this.init
     if (sample.state !== 'ready' || driver.power === 'always-on') return
     if (sample.devices.some((device) => isUsed(device, desktopMib))) return
@@ -260,7 +260,7 @@ export class DeviceWatch {
   }
 
   /** Releases a withheld device that has no finding any more. That includes an unplugged device, which the driver no longer lists. */
-  private judgeAgain(device: WithheldDevice, sample: ReadySample): void {
+  private recheckWithheld(device: WithheldDevice, sample: ReadySample): void {
     const findings = findUnreleasedDevices(sample, device.processes, this.init.livesAs)
     const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === this.everyDevice)
     this.withhold(about, device.processes)

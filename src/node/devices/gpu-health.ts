@@ -21,7 +21,7 @@ import type { Device } from '../../gpu/index.ts'
 const EVIDENCE = ['gpu_memory_errors', 'gpu_critical_error', 'gpu_slowed_down', 'gpu_not_quiet'] as const
 
 /** Xid errors for which NVIDIA's catalogue says RESET_GPU, RESTART_BM, or a workflow for hardware. */
-const SICK_XIDS: ReadonlySet<number> = new Set([
+const HARDWARE_FAULT_XIDS: ReadonlySet<number> = new Set([
   46, 48, 54, 62, 64, 74, 79, 95, 110, 119, 120, 136, 140, 143, 155, 156, 158,
 ])
 
@@ -133,7 +133,7 @@ export class GpuHealth {
   private checkErrors(uuid: string, { xids }: Device, now: UnixMs): void {
     if (!('value' in xids)) return
     for (const xid of xids.value)
-      if (SICK_XIDS.has(xid))
+      if (HARDWARE_FAULT_XIDS.has(xid))
         this.add(uuid, { reason: 'gpu_critical_error', detail: `Xid ${xid}`, atUnixMs: now })
   }
 

@@ -35,7 +35,7 @@ export interface MachineFacts {
 export class MachineRecord {
   private readonly config: NodeConfig
   private readonly claims: Capabilities
-  private readonly told = new Map<string, number>()
+  private readonly advertised = new Map<string, number>()
 
   constructor(config: NodeConfig) {
     this.config = config
@@ -76,10 +76,10 @@ export class MachineRecord {
 
   /** Rounds down to a multiple of `step`, with hysteresis, so that a value near a boundary does not keep changing the record. */
   private coarse(name: string, mib: number, step: number): number {
-    const before = this.told.get(name)
+    const before = this.advertised.get(name)
     const isNear = before !== undefined && mib >= before - step / 4 && mib < before + 1.25 * step
     const now = isNear ? before : Math.floor(mib / step) * step
-    this.told.set(name, now)
+    this.advertised.set(name, now)
     return now
   }
 }

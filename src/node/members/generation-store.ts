@@ -16,5 +16,5 @@ export async function nextGeneration({ meta, rejoin }: NodeStores, clock: Clock)
   return next
 }
 
-export const saveGeneration = (meta: MetaStore, life: number): Promise<void> =>
-  meta.put(GENERATION_KEY, new TextEncoder().encode(String(life)))
+export const saveGeneration = (meta: MetaStore, generation: number): Promise<void> =>
+  meta.put(GENERATION_KEY, new TextEncoder().encode(String(generation)))

@@ -170,7 +170,7 @@ export class MemberRegistry {
       if (known === undefined ? this.entries.size >= LIMITS.rosterMax : !isConfirmed && isSame(known, entry))
         continue
       const facts = this.verified(entry, known)
-      if (facts === undefined || (toldBy !== undefined && !this.mayBeTold(facts))) continue
+      if (facts === undefined || (toldBy !== undefined && !this.acceptsUnconfirmed(facts))) continue
       const holder = this.peerOf(entry.nodeId)
       if (holder !== undefined && holder !== entry.peer) {
         this.refuseSecond(entry, holder)
@@ -232,7 +232,7 @@ export class MemberRegistry {
   }
 
   /** Whether an unconfirmed entry is acceptable. An unknown issuer passes, because a new machine may not know all admins yet. */
-  private mayBeTold({ issuer }: CredentialFacts): boolean {
+  private acceptsUnconfirmed({ issuer }: CredentialFacts): boolean {
     return issuer === undefined ? this.hasRootKey : (this.roleOf(issuer) ?? 'admin') === 'admin'
   }
 
@@ -240,7 +240,7 @@ export class MemberRegistry {
   private change(work: () => void): void {
     const before = this.list().map(({ peer }) => peer)
     work()
-    this.dropUntold()
+    this.dropUntrusted()
     const gone = before.filter((peer) => !this.isAdmitted(peer))
     const back = this.list().filter(({ peer }) => !before.includes(peer))
     if (gone.length > 0) for (const listener of this.goneListeners) listener(gone)
@@ -273,16 +273,17 @@ export class MemberRegistry {
   }
 
   /** Drops unconfirmed entries that were reported by an expelled machine, directly or transitively. */
-  private dropUntold(): void {
+  private dropUntrusted(): void {
     const size = this.entries.size
-    const tellers = new Map(this.toldBy)
+    const reporters = new Map(this.toldBy)
     for (let isDropping = true; isDropping; ) {
       isDropping = false
-      for (const [peer, teller] of this.toldBy) {
+      for (const [peer, reporter] of this.toldBy) {
         const facts = this.facts.get(peer)
         const isBelieved =
-          this.isAdmitted(teller) || (this.isKnown(teller) && outlastsTeller(peer, tellers, this.expulsions))
-        if (isBelieved && facts !== undefined && this.mayBeTold(facts)) continue
+          this.isAdmitted(reporter) ||
+          (this.isKnown(reporter) && outlastsReporter(peer, reporters, this.expulsions))
+        if (isBelieved && facts !== undefined && this.acceptsUnconfirmed(facts)) continue
         this.drop(peer)
         isDropping = true
       }
@@ -328,25 +329,25 @@ export function noSuchNode(node: string, known: readonly string[]): CodedError {
 }
 
 /** For each unconfirmed machine, the peer that reported it. */
-type Tellers = ReadonlyMap<PeerId, PeerId>
+type Reporters = ReadonlyMap<PeerId, PeerId>
 
 /**
  * Whether an unconfirmed machine stays in the roster after the peer that reported it is gone (ADR 0047). It stays if that peer left
  * voluntarily, because a worker may know all remaining admins only through that peer. It also stays if the expulsion's validity depends
  * on it, because dropping it would readmit the expelled peer.
  */
-function outlastsTeller(peer: PeerId, tellers: Tellers, expulsions: readonly Expulsion[]): boolean {
-  const teller = tellers.get(peer)
-  const issuers = expulsions.flatMap(({ issuer, subject }) => (subject === teller ? [issuer] : []))
-  if (teller === undefined || issuers.length === 0) return false
-  const chains = issuers.filter((issuer) => issuer !== teller).map((issuer) => chainOf(issuer, tellers))
+function outlastsReporter(peer: PeerId, reporters: Reporters, expulsions: readonly Expulsion[]): boolean {
+  const reporter = reporters.get(peer)
+  const issuers = expulsions.flatMap(({ issuer, subject }) => (subject === reporter ? [issuer] : []))
+  if (reporter === undefined || issuers.length === 0) return false
+  const chains = issuers.filter((issuer) => issuer !== reporter).map((issuer) => chainOf(issuer, reporters))
   if (chains.length === 0) return true
-  return chains.every((chain) => chain.has(teller)) && chains.some((chain) => chain.has(peer))
+  return chains.every((chain) => chain.has(reporter)) && chains.some((chain) => chain.has(peer))
 }
 
 /** The machine and its transitive reporters. */
-function chainOf(peer: PeerId, tellers: Tellers): ReadonlySet<PeerId> {
+function chainOf(peer: PeerId, reporters: Reporters): ReadonlySet<PeerId> {
   const chain = new Set([peer])
-  for (const link of chain) chain.add(tellers.get(link) ?? link)
+  for (const link of chain) chain.add(reporters.get(link) ?? link)
   return chain
 }

@@ -57,7 +57,7 @@ interface MembershipDriverInit {
   /** The generation of this run: persisted, and higher than that of every earlier run. */
   readonly life: number
   /** Resolves when the generation is on disk. */
-  readonly keepGeneration: (life: number) => Promise<void>
+  readonly keepGeneration: (generation: number) => Promise<void>
   readonly options: MembershipOptions
   readonly farOptions?: MembershipOptions
   /** The authority's clock, which decides when time-limited memberships expire. */
@@ -321,11 +321,14 @@ export class MembershipDriver {
    * Persists the generation that the core chose after finding that the mesh knows a higher one than the disk. All other effects wait for
    * the write, so that no generation is ever reused.
    */
-  private async takeGeneration(life: number): Promise<void> {
-    this.init.logger.warn({ life }, 'the mesh remembers a later start of this node than its disk does')
+  private async takeGeneration(generation: number): Promise<void> {
+    this.init.logger.warn(
+      { life: generation },
+      'the mesh remembers a later start of this node than its disk does',
+    )
     this.isHeld = true
     try {
-      await this.init.keepGeneration(life)
+      await this.init.keepGeneration(generation)
     } catch (thrown) {
       return this.init.fatal(toCodedError(thrown))
     }

@@ -251,7 +251,7 @@ export class OrdersDriver {
         got: LIMITS.ordersMax + 1,
         max: LIMITS.ordersMax,
       })
-    this.tellOwner(order)
+    this.recordAccepted(order)
     this.expel()
     await this.save()
     this.publish([order.signed])
@@ -301,11 +301,11 @@ export class OrdersDriver {
     const merged = this.registry.merge(order)
     if (merged === 'older' || merged === 'full') return this.refuse(from, merged, order)
     if (merged !== 'new') return undefined
-    this.tellOwner(order)
+    this.recordAccepted(order)
     return order
   }
 
-  private tellOwner({ says }: Order): void {
+  private recordAccepted({ says }: Order): void {
     const { roster, logger, events, clock } = this.init
     const { field, on, reason, subject, issuer, wallMs } = says
     const node = this.nameOf(subject)

@@ -148,7 +148,7 @@ export interface MeshNodeInit {
   /** The generation of this run: persisted, and higher than that of every earlier run. */
   readonly life: number
   /** Persists a higher generation. */
-  readonly keepGeneration: (life: number) => Promise<void>
+  readonly keepGeneration: (generation: number) => Promise<void>
   readonly recordSigner: RecordSigner
   readonly registry: MemberRegistry
   /** Absent in a simulation. */
@@ -197,7 +197,7 @@ export class MeshNode {
   private readonly init: MeshNodeInit
   private readonly raft: RaftDriver
   private readonly answer: ReturnType<typeof serveAuthority>
-  private readonly wishes: RequiredConnections
+  private readonly requiredConnections: RequiredConnections
   private readonly link: TaskLink
   private readonly clocks: WorkerClocks
   private readonly ownClock: BootClockMonitor
@@ -244,7 +244,7 @@ export class MeshNode {
       refuseBarred: (from, command) => this.orders.refuseBarred(from, command, this.expulsions),
       refuseOutdated: (from) => this.features.refuseOutdated(from),
       checkKey: (from, command) => this.takeovers.keys.check(from, command),
-      onForgotten: (peer) => this.disks.lives.forget(peer),
+      onForgotten: (peer) => this.disks.generations.forget(peer),
     })
     new RosterExchange({ rpc: this.rpc, transport, registry, logger: logger.child({ room: 'roster' }) })
     this.orders = createOrdersDriver(
@@ -268,7 +268,7 @@ export class MeshNode {
       logger: logger.child({ room: 'membership' }),
     })
     this.membership = this.createMembership()
-    this.wishes = new RequiredConnections({
+    this.requiredConnections = new RequiredConnections({
       transport,
       scheduler,
       needs: [
@@ -289,7 +289,7 @@ export class MeshNode {
     for (const tell of this.hooks.all('onWorkStart')) tell()
     this.disks.start()
     this.membership.start()
-    this.wishes.start()
+    this.requiredConnections.start()
     this.orders.start()
     this.wallClocks.start()
     this.absences.start()
@@ -307,7 +307,7 @@ export class MeshNode {
     await Promise.race([this.worker.stop(), timeout])
     await Promise.race([this.autopilot.handOver(), timeout])
     this.membership.stop()
-    this.wishes.stop()
+    this.requiredConnections.stop()
     this.orders.stop()
     this.wallClocks.stop()
     this.absences.stop()
@@ -321,7 +321,7 @@ export class MeshNode {
       this.addresses.saved(),
       this.init.registry.saved(),
       this.orders.saved(),
-      this.disks.lives.saved(),
+      this.disks.generations.saved(),
     ])
   }
 
@@ -340,13 +340,13 @@ export class MeshNode {
     this.authority.observe()
     this.autopilot.observe()
     this.events.authorityObserved(this.core.status)
-    this.disks.lives.heard()
+    this.disks.generations.heard()
     this.rollCall.observe()
-    const steers = this.authority.governs && !this.stopping
-    for (const tell of this.hooks.all('onAuthorityChanged')) tell(steers)
-    if (steers === (this.cancelAutopilot !== undefined)) return
+    const leads = this.authority.governs && !this.stopping
+    for (const tell of this.hooks.all('onAuthorityChanged')) tell(leads)
+    if (leads === (this.cancelAutopilot !== undefined)) return
     this.cancelAutopilot?.()
-    this.cancelAutopilot = steers
+    this.cancelAutopilot = leads
       ? this.init.scheduler.every(AUTOPILOT_TICK_MS, () => this.autopilot.tick())
       : undefined
   }

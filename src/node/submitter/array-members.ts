@@ -148,14 +148,14 @@ export class ArrayMembers {
       if (this.record.cancelRequested && !member.task.record.cancelRequested) member.cancel()
       await member.home()
       this.members.delete(member)
-      this.time(member.task.record)
+      this.recordDuration(member.task.record)
     }
     this.array.handle({ type: 'member-ended', position, ...endOf(member) })
     await this.fill()
   }
 
   /** Measures from offer to result, because on a busy machine an array member occupies its core much longer than it runs. */
-  private time({ outcome, history, endedUnixMs }: TaskRecord): void {
+  private recordDuration({ outcome, history, endedUnixMs }: TaskRecord): void {
     const offer = history.findLast(({ state }) => state === 'offered')
     if (outcome?.ranMs === undefined || offer === undefined || endedUnixMs === undefined) return
     const tookMs = Math.max(outcome.ranMs, (endedUnixMs - offer.atUnixMs) / (this.overbooking ?? 1))

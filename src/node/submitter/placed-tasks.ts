@@ -21,7 +21,7 @@ export function withPlacedTasks(
   const capacities = new Map(
     candidates.map(({ peer, capacity }) => [peer, capacity && { ...capacity, plainTasks: 0 }]),
   )
-  for (const { record, times } of kindsOf(unfinished, except)) {
+  for (const { record, times } of groupSimilarTasks(unfinished, except)) {
     const task = taskOf(record)
     const isExcepted = except === record.taskId || except === (membershipOf(record.work) ?? record).taskId
     for (const { peer, taskId } of placesOf(record, unfinished)) {
@@ -42,21 +42,24 @@ export function withPlacedTasks(
   })
 }
 
-interface Kind {
+interface SimilarTasks {
   readonly record: TaskRecord
   times: number
 }
 
 /** The placed tasks. Tasks with equal needs on the same machine are grouped, because there can be hundreds. */
-function kindsOf(unfinished: readonly TaskRecord[], except: TaskId | undefined): readonly Kind[] {
-  const singles: Kind[] = []
-  const many: Kind[] = []
+function groupSimilarTasks(
+  unfinished: readonly TaskRecord[],
+  except: TaskId | undefined,
+): readonly SimilarTasks[] {
+  const singles: SimilarTasks[] = []
+  const many: SimilarTasks[] = []
   for (const record of unfinished) {
     if (!isPastPlacement(record)) continue
     const { partOf, attempt, demand, taskId } = record
     const { gpus = 0, cores, memory_mib } = demand.resources ?? {}
     const isOneOfMany = attempt !== undefined && taskId !== except && gpus === 0
-    const isSame = ({ record: other }: Kind): boolean =>
+    const isSame = ({ record: other }: SimilarTasks): boolean =>
       other.attempt?.peer === attempt?.peer &&
       other.partOf === partOf &&
       other.demand.resources?.cores === cores &&

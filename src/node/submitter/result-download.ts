@@ -21,7 +21,7 @@ interface ResultDownloadInit {
   readonly report: (progress: FilesProgress) => void
   /** Called after each download, successful or not. @param attempt set if the files belong to an earlier attempt. */
   readonly told: (home: DownloadState, attempt?: number) => void
-  readonly noted: (change: Pick<NonNullable<TaskRecord['folder']>, 'checkpoint'>) => void
+  readonly onCheckpoint: (change: Pick<NonNullable<TaskRecord['folder']>, 'checkpoint'>) => void
 }
 
 /** Whether the folder is scanned again before the task is placed. */
@@ -72,7 +72,7 @@ export class ResultDownload {
    * @param isAsked a user requested them, so check even if the record lists none: version 0.2 did not record fetched checkpoints.
    */
   checkpoints(isAsked: boolean): Promise<DownloadState | undefined> {
-    const { context, record, noted: recorded } = this.init
+    const { context, record, onCheckpoint } = this.init
     const { folder, work, state, earlier = [] } = record()
     const { checkpoint, home } = folder ?? {}
     const mayHaveAny = isAsked || checkpoint !== undefined || earlier.some(({ outcome }) => outcome?.files)
@@ -86,7 +86,7 @@ export class ResultDownload {
         const [path = ''] = placed?.names ?? []
         const { endedUnixMs, createdUnixMs: atUnixMs, attempts: attempt } = record()
         if (placed !== undefined)
-          recorded({
+          onCheckpoint({
             checkpoint: { path, atUnixMs: endedUnixMs ?? atUnixMs, attempt, ...checkpoint, home: placed },
           })
         return placed
@@ -113,8 +113,8 @@ export class ResultDownload {
   async get(attempt?: number): Promise<DownloadState | undefined> {
     const { state, attempt: newest, folder } = this.init.record()
     if (state === 'running' && (attempt ?? newest?.number) === newest?.number && folder !== undefined)
-      return (await this.soFar()) ?? homeWith({ state: 'home' })
-    const meant = this.meant(attempt)
+      return (await this.soFar()) ?? buildDownloadState({ state: 'home' })
+    const meant = this.selectAttempt(attempt)
     if (meant === undefined && (await this.getSilent(attempt))) return undefined
     if (meant === undefined) return await this.getUnreported(attempt)
     if (meant !== 'result') await this.getEarlier(meant.number)
@@ -125,16 +125,16 @@ export class ResultDownload {
   /** Deletes the files at the worker. @throws CodedError `task.files_absent`, `net.*` */
   async drop(attempt?: number): Promise<undefined> {
     const { context, record, told } = this.init
-    const meant = this.meant(attempt)
-    if (meant === undefined) throw this.absence(attempt)
+    const meant = this.selectAttempt(attempt)
+    if (meant === undefined) throw this.noFilesError(attempt)
     const earlier = meant === 'result' ? undefined : meant
     if ((earlier ?? record().folder)?.home?.state === 'home') return
     await context.resultDownloads().drop(record(), earlier)
-    told(homeWith({ state: 'home' }), earlier?.number)
+    told(buildDownloadState({ state: 'home' }), earlier?.number)
   }
 
   /** Selects whose files to use. Without `attempt`: the final result's, or else those of the newest earlier attempt that has any. */
-  private meant(attempt: number | undefined): EarlierAttempt | 'result' | undefined {
+  private selectAttempt(attempt: number | undefined): EarlierAttempt | 'result' | undefined {
     const { outcome, attempt: newest, earlier = [] } = this.init.record()
     if ((attempt === undefined || attempt === newest?.number) && outcome?.files !== undefined) return 'result'
     return earlier.findLast(
@@ -145,7 +145,7 @@ export class ResultDownload {
   /** Downloads from an attempt without an outcome: a worker that crashed right after the start never reports, but still has the files. */
   private getSilent(attempt: number | undefined): Promise<boolean> {
     const { context, record, report, told } = this.init
-    return this.inTurn(async () => {
+    return this.enqueue(async () => {
       const silent = this.findUnreported(attempt)
       if (silent === undefined) return false
       try {
@@ -164,7 +164,7 @@ export class ResultDownload {
   /** The fallback when no worker has reported files: local checkpoints, or files of a command whose termination was not confirmed. */
   private async getUnreported(attempt: number | undefined): Promise<DownloadState> {
     const { attempt: newest, folder, state } = this.init.record()
-    const absence = this.absence(attempt)
+    const absence = this.noFilesError(attempt)
     if (folder === undefined || !isFinal(state) || (attempt ?? newest?.number) !== newest?.number)
       throw absence
     const checkpoints = (await this.checkpoints(true)) ?? folder.checkpoint?.home
@@ -181,7 +181,7 @@ export class ResultDownload {
     return earlier.findLast(({ outcome, number }) => outcome === undefined && (attempt ?? number) === number)
   }
 
-  private absence(attempt: number | undefined): CodedError {
+  private noFilesError(attempt: number | undefined): CodedError {
     const { taskId } = this.init.record()
     const away = this.findUnreported(attempt)
     if (away === undefined) return new CodedError('task.files_absent', { taskId })
@@ -190,19 +190,19 @@ export class ResultDownload {
 
   private soFar(): Promise<DownloadState | undefined> {
     const { context, record, report } = this.init
-    return this.inTurn(() => context.resultDownloads().bringSoFar(record(), report))
+    return this.enqueue(() => context.resultDownloads().bringSoFar(record(), report))
   }
 
   private getEarlier(number: number): Promise<void> {
     const { context, record, report, told } = this.init
-    return this.inTurn(async () => {
+    return this.enqueue(async () => {
       const earlier = withUnfetchedFiles(record()).find((one) => one.number === number)
       if (earlier !== undefined)
         told(await context.resultDownloads().bringHome(record(), report, earlier), number)
     })
   }
 
-  private inTurn<Result>(bring: () => Promise<Result>): Promise<Result> {
+  private enqueue<Result>(bring: () => Promise<Result>): Promise<Result> {
     const done = this.earlierTry.then(bring)
     this.earlierTry = done.catch(() => undefined)
     return done
@@ -223,19 +223,19 @@ export class ResultDownload {
     const files = outcome?.files
     if (files === undefined) return
     const { files: count, bytes } = files
-    if (count + files.deleted + (files.folders ?? 0) === 0) return told(homeWith({ state: 'home' }))
+    if (count + files.deleted + (files.folders ?? 0) === 0) return told(buildDownloadState({ state: 'home' }))
     // A cancel skips the download, so that the prompt returns at once. Ctrl-C allows one, because the command may have saved its work.
     const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
     const isKept = bytes > (outcome?.cause === 'cancelled' ? cancelledMax : LIMITS.resultDownloadBytesMax)
     if (isKept && !isAsked && filesOf(record().work)?.shared === undefined)
-      return told(homeWith({ state: 'kept', files: count, bytes }))
+      return told(buildDownloadState({ state: 'kept', files: count, bytes }))
     try {
       await this.placingCheckpoints?.catch(() => undefined)
-      told(await this.inTurn(() => context.resultDownloads().bringHome(record(), report)))
+      told(await this.enqueue(() => context.resultDownloads().bringHome(record(), report)))
     } catch (thrown) {
       const error = toCodedError(thrown)
       if (context.isStopped()) return
-      told(homeWith({ state: 'waiting', files: count, bytes, error: shapeOf(error) }))
+      told(buildDownloadState({ state: 'waiting', files: count, bytes, error: shapeOf(error) }))
       context.resultDownloads().later(() => {
         if (this.isExpected && !context.isStopped()) void this.try(isAsked)
       })
@@ -248,7 +248,7 @@ function shapeOf(error: CodedError): NonNullable<DownloadState['error']> {
   return { code, message, hint }
 }
 
-const homeWith = (known: Partial<DownloadState> & Pick<DownloadState, 'state'>): DownloadState => ({
+const buildDownloadState = (known: Partial<DownloadState> & Pick<DownloadState, 'state'>): DownloadState => ({
   files: 0,
   bytes: 0,
   names: [],

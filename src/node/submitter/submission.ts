@@ -133,7 +133,7 @@ export class Submission {
       record: () => this.task.record,
       report: (progress) => this.filesMoved({ way: 'home', ...progress }),
       told: (home, attempt) => this.recordHome({ ...home, atUnixMs: context.clock.wall() }, attempt),
-      noted: (change) => this.handle({ type: 'folder-noted', change }),
+      onCheckpoint: (change) => this.handle({ type: 'folder-noted', change }),
     })
     this.done = this.ended.then(() => this.home()).then(() => this.reader.settled)
     if (this.isEnded) this.settle()
@@ -231,22 +231,20 @@ export class Submission {
   /** Forwards the user's keystrokes to the command's terminal until the task ends. */
   async type(pieces: AsyncIterable<Uint8Array>): Promise<void> {
     if (this.isTyped) return await this.input?.take(pieces)
-    for await (const keys of pieces) this.tellWindow({ type: 'remote_task_keys', keys })
+    for await (const keys of pieces) this.sendTerminalMessage({ type: 'remote_task_keys', keys })
   }
 
   resize({ columns, rows }: WindowSize): void {
-    this.tellWindow({ type: 'remote_task_window', columns, rows })
+    this.sendTerminalMessage({ type: 'remote_task_window', columns, rows })
     if (!this.reader.isThere && !this.isEnded) this.endUnseen()
   }
 
-  private tellWindow(
-    nextChange:
-      | { type: 'remote_task_keys'; keys: Uint8Array }
-      | ({ type: 'remote_task_window' } & WindowSize),
+  private sendTerminalMessage(
+    message: { type: 'remote_task_keys'; keys: Uint8Array } | ({ type: 'remote_task_window' } & WindowSize),
   ): void {
     const { idempotencyKey, attempt } = this.task.record
     if (attempt === undefined || this.isEnded) return
-    this.context.link.send(attempt.peer, { ...nextChange, ...attemptFields(idempotencyKey, attempt) })
+    this.context.link.send(attempt.peer, { ...message, ...attemptFields(idempotencyKey, attempt) })
   }
 
   /** Starts or restarts the timeout that cancels a terminal task with no client attached. */
@@ -346,7 +344,7 @@ export class Submission {
     switch (effect.type) {
       case 'journal':
         if (canBeMadeAgain(effect.record)) return
-        this.writing = this.write(this.newest(effect.record)).catch((thrown: unknown) => {
+        this.writing = this.write(this.coalesceWrites(effect.record)).catch((thrown: unknown) => {
           this.context.fatal(toCodedError(thrown))
           // Never resolves, so that nothing is written after a failed write.
           return new Promise<void>(() => undefined)
@@ -389,7 +387,7 @@ export class Submission {
    * Coalesces queued journal writes and returns the newest record. Stops at an effect that a restart could lose. An array's output only
    * has to be written before its final record.
    */
-  private newest(record: TaskRecord): TaskRecord {
+  private coalesceWrites(record: TaskRecord): TaskRecord {
     let newest = record
     const { array } = record
     for (let at = 0, next = this.waiting[0]; next !== undefined; next = this.waiting[at]) {

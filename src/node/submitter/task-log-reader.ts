@@ -19,7 +19,7 @@ export interface PrintingTask {
 
 const LINE_FEED = 0x0a
 /** How far back the search for the last lines begins. The distance doubles each time. */
-const LOOK_BACK_BYTES = 64 * 1024
+const TAIL_SEARCH_BYTES = 64 * 1024
 
 /**
  * Without `follow`, reads what was printed until now, and nothing that the task prints meanwhile.
@@ -84,7 +84,7 @@ export async function findTailOffset(
   if (tail === undefined) return 0
   if ('from' in tail) return tail.from
   if ('bytes' in tail) return Math.max(0, end - tail.bytes)
-  for (let back = LOOK_BACK_BYTES; ; back *= 2) {
+  for (let back = TAIL_SEARCH_BYTES; ; back *= 2) {
     const { begin } = log
     const from = Math.max(begin, end - back)
     const starts = await lineStarts(log, from, end, tail.lines)

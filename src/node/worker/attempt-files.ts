@@ -13,7 +13,7 @@ import {
 import type { WorkerContext } from './worker-context.ts'
 
 /** Stop causes that end the task for good. After any other cause it may run elsewhere, so the attempt does not wait for disk space. */
-const GIVES_RESULTS: ReadonlySet<StopCause | 'stopped'> = new Set([
+const FINAL_STOP_CAUSES: ReadonlySet<StopCause | 'stopped'> = new Set([
   'cancelled',
   'timeout',
   'deadline',
@@ -22,7 +22,7 @@ const GIVES_RESULTS: ReadonlySet<StopCause | 'stopped'> = new Set([
 ])
 
 /** Errors that another worker would run into as well. */
-const ABOUT_THE_FOLDER: ReadonlySet<string> = new Set([
+const PERMANENT_FOLDER_ERRORS: ReadonlySet<string> = new Set([
   'files.changed',
   'files.forgotten',
   'files.same_name',
@@ -77,7 +77,7 @@ export class AttemptFiles {
       })
       .catch((thrown: unknown) => {
         const error = toCodedError(thrown)
-        failed(error, ABOUT_THE_FOLDER.has(error.code))
+        failed(error, PERMANENT_FOLDER_ERRORS.has(error.code))
       })
   }
 
@@ -94,14 +94,14 @@ export class AttemptFiles {
   stop(cause: StopCause | 'stopped'): void {
     this.stopped ??= cause
     this.leaving.abort()
-    if (!GIVES_RESULTS.has(cause)) this.unwanted.abort()
+    if (!FINAL_STOP_CAUSES.has(cause)) this.unwanted.abort()
   }
 
   /** Adds the result files to the outcome. Skipped if processes may still be writing to the folder. */
   collect(outcome: Outcome, ended: (outcome: Outcome) => void): void {
     // A command that ended by itself just before a stop keeps its result.
     const isWanted =
-      outcome.cause === 'exited' || this.stopped === undefined || GIVES_RESULTS.has(this.stopped)
+      outcome.cause === 'exited' || this.stopped === undefined || FINAL_STOP_CAUSES.has(this.stopped)
     const isResult = isWanted && outcome.cause !== 'lease-lost'
     const collected = isResult ? () => this.withFiles(outcome) : () => this.withLeftFiles(outcome)
     void (outcome.quiet ? collected() : Promise.resolve(outcome)).then((told) => {

@@ -9,7 +9,7 @@ type ValueNow = () => Uint8Array | undefined
  */
 export class OfferJournal {
   private readonly store: JournalStore
-  private readonly noted = new Map<string, ValueNow>()
+  private readonly buffered = new Map<string, ValueNow>()
 
   constructor(store: JournalStore) {
     this.store = store
@@ -17,22 +17,22 @@ export class OfferJournal {
 
   /** Durable when it resolves. @throws CodedError `store.write_failed` */
   write(key: string, value: Uint8Array): Promise<void> {
-    this.noted.delete(key)
-    return this.store.write([{ key, value }, ...this.takeNotices()])
+    this.buffered.delete(key)
+    return this.store.write([{ key, value }, ...this.takeBuffered()])
   }
 
   track(key: string, value: ValueNow): void {
-    this.noted.set(key, value)
+    this.buffered.set(key, value)
   }
 
   /** Writes all buffered changes. @throws CodedError `store.write_failed` */
   async flush(): Promise<void> {
-    if (this.noted.size > 0) await this.store.write(this.takeNotices())
+    if (this.buffered.size > 0) await this.store.write(this.takeBuffered())
   }
 
-  private takeNotices(): { readonly key: string; readonly value: Uint8Array | undefined }[] {
-    const notices = Array.from(this.noted, ([key, value]) => ({ key, value: value() }))
-    this.noted.clear()
-    return notices
+  private takeBuffered(): { readonly key: string; readonly value: Uint8Array | undefined }[] {
+    const changes = Array.from(this.buffered, ([key, value]) => ({ key, value: value() }))
+    this.buffered.clear()
+    return changes
   }
 }

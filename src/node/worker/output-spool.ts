@@ -36,9 +36,9 @@ export class OutputSpool implements AttemptOutput {
   private acknowledgedBytes = 0
   private trimmedBytes = 0
   private pumping = false
-  private isAsked = false
+  private needsAnotherPass = false
   /** Incremented whenever the send offset is reset, so that reads in flight are discarded. */
-  private turn = 0
+  private epoch = 0
   private done: (() => void) | undefined
   /** The submitter acknowledges no more output of this attempt. */
   private isUnwanted = false
@@ -71,7 +71,7 @@ export class OutputSpool implements AttemptOutput {
     if (log === undefined) return
     this.acknowledgedBytes = Math.max(this.acknowledgedBytes, Math.min(bytes, log.end))
     this.window.received(this.acknowledgedBytes)
-    if (this.acknowledgedBytes > this.sentBytes) this.goOnAt(this.acknowledgedBytes)
+    if (this.acknowledgedBytes > this.sentBytes) this.resumeAt(this.acknowledgedBytes)
     if (this.acknowledgedBytes - this.trimmedBytes >= LIMITS.outputWindowBytesMin) {
       this.trimmedBytes = this.acknowledgedBytes
       log.trim(this.acknowledgedBytes).catch(this.init.onProblem)
@@ -82,7 +82,7 @@ export class OutputSpool implements AttemptOutput {
   repeat(): void {
     this.window.startOver()
     this.done = undefined
-    this.goOnAt(this.acknowledgedBytes)
+    this.resumeAt(this.acknowledgedBytes)
     void this.pump()
   }
 
@@ -97,7 +97,7 @@ export class OutputSpool implements AttemptOutput {
 
   giveUp(): void {
     this.isUnwanted = true
-    this.turn++
+    this.epoch++
     void this.pump()
   }
 
@@ -127,19 +127,19 @@ export class OutputSpool implements AttemptOutput {
     return this.opening
   }
 
-  private goOnAt(offset: number): void {
-    this.turn++
+  private resumeAt(offset: number): void {
+    this.epoch++
     this.sentBytes = offset
     this.emptyBytes = offset
   }
 
   /** Sends as much as the window allows. A concurrent call only makes the running loop do another pass. */
   private async pump(): Promise<void> {
-    this.isAsked = true
+    this.needsAnotherPass = true
     if (this.pumping) return
     this.pumping = true
-    while (this.isAsked) {
-      this.isAsked = false
+    while (this.needsAnotherPass) {
+      this.needsAnotherPass = false
       if (this.isUsed && !this.isUnwanted) await this.sendWhatIsKept()
     }
     this.pumping = false
@@ -172,10 +172,10 @@ export class OutputSpool implements AttemptOutput {
     while (this.init.isConnected() && !this.isUnwanted && this.handledBytes < log.end) {
       const freeBytes = this.window.bytes - (this.sentBytes - this.acknowledgedBytes)
       if (freeBytes <= 0) return
-      const { turn } = this
+      const { epoch } = this
       const { end } = log
       const pieces = await log.read(Math.max(this.sentBytes, log.begin), freeBytes)
-      if (turn !== this.turn) continue
+      if (epoch !== this.epoch) continue
       // Skipped bytes do not count as sent: the submitter would never acknowledge them, and they would fill the window.
       if (pieces.length === 0) this.emptyBytes = end
       for (const piece of pieces) {

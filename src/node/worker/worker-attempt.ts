@@ -74,7 +74,7 @@ export class WorkerAttempt {
   private chain: Promise<void> = Promise.resolve()
   private keptUntil = NEVER_DUE
   /** The start message, while it waits to be sent. */
-  private untold: TaskMessage | undefined
+  private pendingStart: TaskMessage | undefined
 
   /** @param hasSpool whether the node had stored output of the attempt before it restarted. */
   constructor(context: AttemptContext, task: OfferedTask, hasSpool = false) {
@@ -97,7 +97,7 @@ export class WorkerAttempt {
     this.masked = this.createMask(output)
     this.output = this.masked ?? output
     const hasInput = record.work !== undefined && commandOf(record.work)?.input === true
-    this.input = hasInput ? new AttemptInput((bytes) => this.sayRead(bytes)) : undefined
+    this.input = hasInput ? new AttemptInput((bytes) => this.sendReadCount(bytes)) : undefined
     this.execution = this.createExecution()
   }
 
@@ -125,12 +125,13 @@ export class WorkerAttempt {
     return this.chain
   }
 
-  /** @param quiet whether all processes started before the restart have provably terminated. */
-  async recover(quiet: boolean): Promise<void> {
+  /** @param isTerminated whether all processes started before the restart have provably terminated. */
+  async recover(isTerminated: boolean): Promise<void> {
     await this.spool?.recover()
     // A command can have written files before its start was in the journal.
-    const files = quiet && this.task.record.state !== 'new' ? await this.execution.recoverFiles() : undefined
-    await this.handle({ type: 'recovered', quiet, outputBytes: this.output.totalBytes, files })
+    const files =
+      isTerminated && this.task.record.state !== 'new' ? await this.execution.recoverFiles() : undefined
+    await this.handle({ type: 'recovered', quiet: isTerminated, outputBytes: this.output.totalBytes, files })
   }
 
   /** The output that is still on this machine. Only a detached attempt has any. */
@@ -263,9 +264,9 @@ export class WorkerAttempt {
       case 'keep-lease':
         return this.keepLease()
       case 'send':
-        return this.saySoon(effect.message)
+        return this.sendSoon(effect.message)
       case 'report':
-        return this.output.whenSent(() => this.say(effect.message))
+        return this.output.whenSent(() => this.send(effect.message))
       case 'run':
         return this.recordRun(effect)
       case 'forget':
@@ -280,31 +281,31 @@ export class WorkerAttempt {
   }
 
   /** Delays the start message briefly, because an immediate result makes it redundant. Any other message flushes it first. */
-  private saySoon(message: TaskMessage): void {
-    this.untold = message
-    this.context.scheduler.after(this.isOneOfMany ? BUSY_START_MS : 0, () => this.tell())
+  private sendSoon(message: TaskMessage): void {
+    this.pendingStart = message
+    this.context.scheduler.after(this.mayBatchReports ? BUSY_START_MS : 0, () => this.flushStart())
   }
 
-  private tell(): void {
-    const { untold } = this
-    this.untold = undefined
-    if (untold !== undefined) this.say(untold)
+  private flushStart(): void {
+    const { pendingStart } = this
+    this.pendingStart = undefined
+    if (pendingStart !== undefined) this.send(pendingStart)
   }
 
   /** Without a connection nothing is queued: after the reconnect everything that matters is sent again. */
-  private say(message: TaskMessage): void {
+  private send(message: TaskMessage): void {
     const { transport, link } = this.context
-    if (message.type === 'remote_task_result') this.untold = undefined
-    this.tell()
+    if (message.type === 'remote_task_result') this.pendingStart = undefined
+    this.flushStart()
     const { submitter } = this.task
     if (!this.isSubmitterConnected()) transport.want(submitter, ON_DEMAND_DIAL_TIMEOUT_MS)
-    else if (message.type === 'remote_task_result' && this.isOneOfMany)
+    else if (message.type === 'remote_task_result' && this.mayBatchReports)
       link.sendSoon(submitter, message, BUSY_RESULT_MS)
     else link.send(submitter, message)
   }
 
   /** Whether reports may be batched into one frame and one write at the submitter. Queued offers keep the cores busy meanwhile. */
-  private get isOneOfMany(): boolean {
+  private get mayBatchReports(): boolean {
     return (
       this.context.reservations.hasWorkAhead && this.isDetached && this.task.record.stopCause === undefined
     )
@@ -317,10 +318,10 @@ export class WorkerAttempt {
   }
 
   private readonly sendOutput: SendOutput = (piece) =>
-    this.say({ type: 'remote_task_output', ...this.names(), ...piece })
+    this.send({ type: 'remote_task_output', ...this.names(), ...piece })
 
-  private sayRead(bytes: number): void {
-    this.say({ type: 'remote_task_input_read', ...this.names(), bytes })
+  private sendReadCount(bytes: number): void {
+    this.send({ type: 'remote_task_input_read', ...this.names(), bytes })
   }
 
   private names(): AttemptFields {
@@ -398,7 +399,7 @@ export class WorkerAttempt {
       now: () => clock.now(),
       renew: (deadlineMs) => this.renew(deadlineMs),
       mayRenew: () => this.watch.mayRenew,
-      askSubmitter: (sequence) => this.say({ type: 'remote_task_renew', ...this.names(), sequence }),
+      askSubmitter: (sequence) => this.send({ type: 'remote_task_renew', ...this.names(), sequence }),
       unrenewed: () => void this.handle({ type: 'unrenewed' }),
       extended: (deadline) => this.execution.extend(deadline),
     })
@@ -414,9 +415,9 @@ export class WorkerAttempt {
       leases,
       watch,
       files: attemptFiles(context, this.task.record, (going) =>
-        this.say({ type: 'remote_task_files', ...this.names(), ...going }),
+        this.send({ type: 'remote_task_files', ...this.names(), ...going }),
       ),
-      onPull: (pull) => this.say({ type: 'remote_task_files', ...this.names(), ...NO_FILE_PROGRESS, pull }),
+      onPull: (pull) => this.send({ type: 'remote_task_files', ...this.names(), ...NO_FILE_PROGRESS, pull }),
       onStarted: (pid) => this.handle({ type: 'started', pid }),
       onEnded: (outcome) => {
         // Close the output only here: an interrupt leaves it open, so that nothing is dropped while the command saves its work.

@@ -85,7 +85,7 @@ export class Worker {
   private readonly closed = new WeakSet<WorkerAttempt>()
   private lastEndNumber = 0
   /** Executions from before the restart whose processes may still be running. */
-  private unquiet: readonly Leftover[] = []
+  private unterminated: readonly Leftover[] = []
   private cancelTick: StopTimer | undefined
   private stage: 'running' | 'stopping' | 'stopped' = 'running'
 
@@ -129,7 +129,7 @@ export class Worker {
    * @param leftovers executions whose end the guardian did not observe. All other executions are proven to have terminated.
    */
   async start(leftovers: readonly Leftover[]): Promise<void> {
-    this.unquiet = leftovers.filter(({ quiet }) => !quiet)
+    this.unterminated = leftovers.filter(({ quiet }) => !quiet)
     const { journal, logger, clock } = this.init
     const unreadable: string[] = []
     const records = readableRecords(await journal.load(), decodeOfferRecord, (attempt, { message }) => {
@@ -139,7 +139,7 @@ export class Worker {
         'a saved task attempt cannot be read and does not start again',
       )
     })
-    this.takeUpFinished(records)
+    this.restoreFinished(records)
     for (const key of unreadable) this.finished.add(key, { at: clock.wall(), mayBeLeft: true })
     const open = records.filter(({ state }) => state !== 'finished')
     open.sort((a, b) => (a.endNumber ?? Number.MAX_SAFE_INTEGER) - (b.endNumber ?? Number.MAX_SAFE_INTEGER))
@@ -156,7 +156,7 @@ export class Worker {
     await Promise.all(
       attempts
         .filter((attempt) => !attempt.ended)
-        .map((attempt) => attempt.recover(!isLeft(attempt.task.record, this.unquiet))),
+        .map((attempt) => attempt.recover(!isLeft(attempt.task.record, this.unterminated))),
     )
   }
 
@@ -248,7 +248,7 @@ export class Worker {
     }
   }
 
-  private takeUpFinished(records: readonly OfferRecord[]): void {
+  private restoreFinished(records: readonly OfferRecord[]): void {
     const finished = records.flatMap(({ state, finishedUnixMs: at, ...record }) =>
       state === 'finished' && at !== undefined
         ? [{ key: attemptKey(record.idempotencyKey, record), at, mayBeLeft: record.mayBeLeft === true }]
@@ -261,11 +261,11 @@ export class Worker {
   private watch(attempt: WorkerAttempt): void {
     if (!attempt.isTimed) return
     this.attemptTable.timed.add(attempt)
-    this.keepTime()
+    this.startTicks()
   }
 
   /** Starts the timer if an attempt has something due or the journal has something to write. */
-  private keepTime(): void {
+  private startTicks(): void {
     if (this.stage === 'stopped') return
     this.cancelTick ??= this.init.scheduler.every(TICK_MS, () => this.tick())
   }
@@ -337,8 +337,8 @@ export class Worker {
     const known = this.attemptOf(from, envelope)
     if (known !== undefined) return void known.handle({ type: 'offered' })
     const finished = this.finished.get(keyOf(envelope))
-    if (finished !== undefined) return this.sayFinished(from, envelope, finished)
-    if (this.isOfThePast(envelope) && this.mayBeLeft(envelope)) return
+    if (finished !== undefined) return this.answerFinished(from, envelope, finished)
+    if (this.hasInvalidLeaseStart(envelope) && this.mayBeLeft(envelope)) return
     const refusal = this.refusal(from, envelope)
     if (refusal !== undefined) return this.refuse(from, envelope, refusal)
     const record = waited ?? this.recordOf(from, envelope)
@@ -408,18 +408,18 @@ export class Worker {
     this.init.logger.info({ peer: from, task: envelope.task_id, reason }, 'an offered task was refused')
     const { task_id: taskId, exec_lease_id: leaseId } = envelope
     this.init.events.offerRefused({ submitter: from, taskId, leaseId }, reason)
-    this.sayRefused(from, envelope, reason)
+    this.sendRefusal(from, envelope, reason)
     // The submitter returns the lease, so nothing may start under it, even if it is offered again.
     if (isOfOneGeneration(envelope))
       this.finished.add(keyOf(envelope), { at: this.init.clock.wall(), mayBeLeft: false })
   }
 
   /** A refusal guarantees that the attempt is not running here, so none is sent if processes may be left. */
-  private sayFinished(to: PeerId, message: TaskMessage, { mayBeLeft }: { mayBeLeft: boolean }): void {
-    if (!mayBeLeft) this.sayRefused(to, message, 'lease_expired')
+  private answerFinished(to: PeerId, message: TaskMessage, { mayBeLeft }: { mayBeLeft: boolean }): void {
+    if (!mayBeLeft) this.sendRefusal(to, message, 'lease_expired')
   }
 
-  private sayRefused(to: PeerId, message: TaskMessage, detail: Reason): void {
+  private sendRefusal(to: PeerId, message: TaskMessage, detail: Reason): void {
     this.init.link.send(to, {
       type: 'remote_task_ack',
       ...copyAttemptFields(message),
@@ -438,7 +438,7 @@ export class Worker {
     if (blocker !== undefined) return blocker
     if (remote && (!this.init.remote.lends || this.init.ignoresFreeze?.(from))) return 'worker_refuses_remote'
     if (remote && !this.isLeasedEnough(envelope)) return 'lease_unavailable'
-    if (isOfOneGeneration(envelope) && this.isOfThePast(envelope)) return 'lease_expired'
+    if (isOfOneGeneration(envelope) && this.hasInvalidLeaseStart(envelope)) return 'lease_expired'
     // There is one attempt per lease, whatever another message says.
     if (this.attemptTable.get(keyOf(envelope)) !== undefined) return 'lease_expired'
     if (leaseId !== undefined && this.attemptTable.underLease(leaseId) !== undefined) return 'lease_expired'
@@ -463,14 +463,14 @@ export class Worker {
   }
 
   /** Whether the offer predates this node's restart, or its lease starts at a time that this node's clock has not reached. */
-  private isOfThePast({ lease_start: start }: Envelope): boolean {
+  private hasInvalidLeaseStart({ lease_start: start }: Envelope): boolean {
     return start?.life !== this.init.life || start.clockMs > this.init.clock.now()
   }
 
   /** Whether the attempt may still be running from before the restart, with no journal record. A refusal would then be a false guarantee. */
   private mayBeLeft(message: Envelope | CancelMessage): boolean {
     const id = executionIdOf({ taskId: message.task_id, ...attemptNameIn(message) })
-    return this.unquiet.some(({ executionId }) => executionId === id || isFunctionHost(executionId))
+    return this.unterminated.some(({ executionId }) => executionId === id || isFunctionHost(executionId))
   }
 
   /** Cancelling an unknown attempt records it as ended before it began (`offered-task.ts`). A finished attempt is answered as for a repeated offer. */
@@ -485,7 +485,7 @@ export class Worker {
     const isTaken = this.attemptTable.get(keyOf(cancel)) !== undefined
     if (isTaken || (leaseId !== undefined && this.attemptTable.underLease(leaseId) !== undefined)) return
     const finished = this.finished.get(keyOf(cancel))
-    if (finished !== undefined) return this.sayFinished(from, cancel, finished)
+    if (finished !== undefined) return this.answerFinished(from, cancel, finished)
     if (this.mayBeLeft(cancel)) return
     void this.adopt(offerFromCancel(cancel, from)).stop('cancelled')
   }
@@ -495,7 +495,7 @@ export class Worker {
     const task = new OfferedTask(record, () => ++this.lastEndNumber)
     const attempt = new WorkerAttempt(this.context, task, hasSpool)
     this.attemptTable.add(attempt)
-    this.keepTime()
+    this.startTicks()
     return attempt
   }
 
@@ -525,7 +525,7 @@ export class Worker {
     const mayBeLeft = attempt.task.record.mayBeLeft === true
     this.finished.add(attempt.key, { at: this.init.clock.wall(), mayBeLeft })
     // The next tick flushes the attempt's final journal record to disk.
-    this.keepTime()
+    this.startTicks()
   }
 }
 
@@ -533,9 +533,9 @@ export class Worker {
  * After a restart the node does not know which call a function host was running, so a remaining host may run any of
  * them.
  */
-function isLeft(record: OfferRecord, unquiet: readonly Leftover[]): boolean {
+function isLeft(record: OfferRecord, unterminated: readonly Leftover[]): boolean {
   const isCall = record.work !== undefined && functionOf(record.work) !== undefined
-  return unquiet.some(({ executionId }) =>
+  return unterminated.some(({ executionId }) =>
     isCall ? isFunctionHost(executionId) : executionId === executionIdOf(record),
   )
 }

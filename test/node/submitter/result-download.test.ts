@@ -30,7 +30,7 @@ function ended(tries: (DownloadState | CodedError)[], cause: 'exited' | 'cancell
     },
     record: () => record,
     report: () => undefined,
-    noted: () => undefined,
+    onCheckpoint: () => undefined,
     told: (home) => {
       record = { ...record, folder: { path: '/project', deletes: false, home } }
     },
