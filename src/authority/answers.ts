@@ -12,7 +12,7 @@ import {
 import { unixMs } from './fields.ts'
 
 /** The state machine's answer to one command. It is remembered, so that a retry gets the same answer. */
-const answer = z.discriminatedUnion('ok', [
+export const answerSchema = z.discriminatedUnion('ok', [
   z.object({
     ok: z.literal(true),
     /**
@@ -31,9 +31,7 @@ const answer = z.discriminatedUnion('ok', [
     details: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])),
   }),
 ])
-export type Answer = z.output<typeof answer>
-
-export const answerSchema = answer
+export type Answer = z.output<typeof answerSchema>
 
 export const accepted = (
   id = 0,

@@ -70,7 +70,7 @@ const createInvite = z.object({
 })
 
 /** A signed credential, and the addresses of its owner. */
-const rosterEntry = z.object({
+export const rosterEntrySchema = z.object({
   peer,
   nodeId: text(63),
   statement: bytes(LIMITS.credentialBytesMax),
@@ -85,11 +85,11 @@ const rosterEntry = z.object({
 const admit = z.object({
   type: z.literal('roster.admit'),
   inviteId: text(LIMITS.idBytesMax),
-  entry: rosterEntry,
+  entry: rosterEntrySchema,
 })
 
 /** The first machine of a scope. `populi init` writes this into the log before any other command. */
-const found = z.object({ type: z.literal('roster.found'), entry: rosterEntry })
+const found = z.object({ type: z.literal('roster.found'), entry: rosterEntrySchema })
 
 /** Proposed by the leader only, when every machine of the mesh knows the feature: the entries after this one may use it. */
 const enableFeature = z.object({ type: z.literal('feature.enable'), feature: text(LIMITS.idBytesMax) })
@@ -119,7 +119,7 @@ export type ClientCommand = z.output<typeof clientCommandSchema>
 /** All commands, including those that only the leader proposes. */
 export type AuthorityCommand = z.output<typeof commandSchema>
 export type CommandOf<Type extends AuthorityCommand['type']> = Extract<AuthorityCommand, { type: Type }>
-export type RosterEntry = z.output<typeof rosterEntry>
+export type RosterEntry = z.output<typeof rosterEntrySchema>
 
 /** Identifies one request over all its retries. */
 const requestIdSchema = z.object({
@@ -149,7 +149,6 @@ export interface ClientRequest {
   readonly command: ClientCommand
 }
 
-export { rosterEntry as rosterEntrySchema }
-
 export const encodeRosterEntry = (value: RosterEntry): Uint8Array => encode(value)
-export const decodeRosterEntry = (data: Uint8Array): RosterEntry => decode(rosterEntry, data, 'roster entry')
+export const decodeRosterEntry = (data: Uint8Array): RosterEntry =>
+  decode(rosterEntrySchema, data, 'roster entry')

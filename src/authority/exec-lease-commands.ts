@@ -32,8 +32,7 @@ export function grantToClient(context: ApplyContext, command: CommandOf<'exec.gr
     renewals: 0,
     client: { nodeId: claimer, untilUnixMs },
   }
-  tables.leases.put(lease.leaseId, lease)
-  tables.leaseOfKey.set(scopeKey, lease.leaseId)
+  tables.addLease(lease)
   context.events.push({ type: 'lease-granted', lease })
   return acceptedUntil(lease.leaseId, untilUnixMs)
 }

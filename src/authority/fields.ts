@@ -45,24 +45,14 @@ export const scopeKey = text(LIMITS.scopeKeyBytesMax).transform((value) => value
 export const ttlMs = z.number().int().min(LIMITS.leaseTtlMsMin).max(LIMITS.leaseTtlMsMax)
 export const revokeReason = text(LIMITS.revokeReasonBytesMax)
 
-export const leaseId = z
-  .number()
-  .int()
-  .positive()
-  .transform((value) => value as LeaseId)
-
-export const unixMs = z
-  .number()
-  .int()
-  .nonnegative()
-  .transform((value) => value as UnixMs)
+/** Counters: renewals, sequences, log indexes. */
+export const count = z.number().int().nonnegative()
+export const positive = z.number().int().positive()
+export const leaseId = positive.transform((value) => value as LeaseId)
+export const unixMs = count.transform((value) => value as UnixMs)
 
 /** The role that an invite grants, and for how long. Without `forMs`, the machine stays until it leaves or is expelled. */
 export const admissionTermsSchema = z.object({
   role: z.enum(ROLES),
   forMs: z.number().int().min(1).max(LIMITS.credentialValidityMs).optional(),
 })
-
-/** Counters: renewals, sequences, log indexes. */
-export const count = z.number().int().nonnegative()
-export const positive = z.number().int().positive()

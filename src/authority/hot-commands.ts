@@ -76,6 +76,6 @@ function readOfClient([code, leaseId, claimer]: readonly unknown[]): HotCommand 
 const isArray = (value: unknown, length: number): value is readonly unknown[] =>
   Array.isArray(value) && value.length === length
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
-const isPositive = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) > 0
+const isPositive = (value: unknown): value is number => isCount(value) && value > 0
 const isTtl = (value: unknown): value is number =>
   isPositive(value) && value >= LIMITS.leaseTtlMsMin && value <= LIMITS.leaseTtlMsMax

@@ -3,9 +3,10 @@
  * reported as the events that the missed entries would have caused. Anything that began and ended in between causes no
  * event, so `state-installed` tells waiting code to look it up.
  */
+
 import type { LogIndex } from '../base/index.ts'
+import { firstDifference } from '../base/index.ts'
 import type { AuthorityEvent } from './apply-context.ts'
-import { encodeRosterEntry, type RosterEntry } from './commands.ts'
 import type { LegacyNode } from './legacy-rows.ts'
 import type { Lease } from './rows.ts'
 import type { Tables } from './tables.ts'
@@ -28,7 +29,7 @@ export function deriveSnapshotEvents(
 
 function admissions(before: Tables, after: Tables): AuthorityEvent[] {
   return [...after.roster.values()]
-    .filter((entry) => !isSame(before.roster.get(entry.peer), entry))
+    .filter((entry) => firstDifference(before.roster.get(entry.peer), entry) !== undefined)
     .sort((left, right) => (left.peer < right.peer ? -1 : 1))
     .map((entry) => ({ type: 'peer-admitted', entry }))
 }
@@ -41,11 +42,12 @@ function ends(before: Tables, after: Tables): AuthorityEvent[] {
 }
 
 function leaseEvents(known: Lease | undefined, lease: Lease): AuthorityEvent[] {
-  const isRevoked = lease.revocation !== undefined && known?.revocation === undefined
-  const began: AuthorityEvent[] = known === undefined ? [{ type: 'lease-granted', lease }] : []
-  const renewed: AuthorityEvent[] =
-    known !== undefined && known.renewals < lease.renewals ? [{ type: 'lease-renewed', lease }] : []
-  return [...began, ...renewed, ...(isRevoked ? [{ type: 'lease-revoked', lease } as const] : [])]
+  const events: AuthorityEvent[] = []
+  if (known === undefined) events.push({ type: 'lease-granted', lease })
+  else if (known.renewals < lease.renewals) events.push({ type: 'lease-renewed', lease })
+  if (lease.revocation !== undefined && known?.revocation === undefined)
+    events.push({ type: 'lease-revoked', lease })
+  return events
 }
 
 /** A node that left and rejoined counts as a new node. */
@@ -61,9 +63,3 @@ function legacyChanges(before: Tables, after: Tables): AuthorityEvent[] {
 }
 
 const byId = (left: Lease, right: Lease): number => left.leaseId - right.leaseId
-
-function isSame(known: RosterEntry | undefined, entry: RosterEntry): boolean {
-  if (known === undefined) return false
-  const [left, right] = [encodeRosterEntry(known), encodeRosterEntry(entry)]
-  return left.length === right.length && left.every((byte, at) => byte === right[at])
-}

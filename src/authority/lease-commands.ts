@@ -7,8 +7,7 @@ import type { Lease } from './rows.ts'
 export function grantLease(context: ApplyContext, command: CommandOf<'lease.grant'>): Answer {
   const { tables, proposal } = context
   const { scopeKey, holder, ttlMs } = command
-  const currentId = tables.leaseOfKey.get(scopeKey)
-  const current = currentId === undefined ? undefined : tables.leases.get(currentId)
+  const current = tables.leaseOf(scopeKey)
   if (current?.revocation !== undefined) return refuseCoolingKey(current)
   if (current !== undefined) {
     return refused('lease.held', { scopeKey, holder: current.holder, leaseId: current.leaseId })
@@ -28,8 +27,7 @@ export function grantLease(context: ApplyContext, command: CommandOf<'lease.gran
     grantedUnixMs: proposal.atUnixMs,
     renewals: 0,
   }
-  tables.leases.put(lease.leaseId, lease)
-  tables.leaseOfKey.set(scopeKey, lease.leaseId)
+  tables.addLease(lease)
   context.events.push({ type: 'lease-granted', lease })
   return accepted(lease.leaseId, { ttlMs })
 }

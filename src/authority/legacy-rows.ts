@@ -72,9 +72,9 @@ const word = z
 const packedMessage = z.union([
   z
     .tuple([VERSION, positive, z.string(), count, unixMs, word, word, word, word, bytesSchema])
-    .transform(
-      ([
-        ,
+    .transform(([, id, receiver, priority, createdUnixMs, ...rest]): MailMessage => {
+      const [dedupeKey, privacyClass, taskKind, senderNodeId, content] = rest
+      return {
         id,
         receiver,
         priority,
@@ -84,18 +84,8 @@ const packedMessage = z.union([
         taskKind,
         senderNodeId,
         content,
-      ]) => ({
-        id,
-        receiver,
-        priority,
-        createdUnixMs,
-        dedupeKey,
-        privacyClass,
-        taskKind,
-        senderNodeId,
-        content,
-      }),
-    ),
+      }
+    }),
   z.tuple([VERSION, positive, z.string()]).transform(([, id, receiver]) => ({ id, receiver })),
 ])
 

@@ -135,7 +135,7 @@ export class Mailbox {
     may: (message: MailMessage) => boolean,
   ): MailMessage | undefined {
     for (const id of this.inboxes.get(receiver)?.inOrder() ?? []) {
-      const holder = this.claims.get(id) === undefined ? undefined : this.claimOf(id, now)?.nodeId
+      const holder = this.claimOf(id, now)?.nodeId
       if (holder !== undefined && holder !== nodeId) continue
       const message = this.open(id)
       if (message !== undefined && may(message)) return message

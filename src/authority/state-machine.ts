@@ -145,7 +145,7 @@ export class AuthorityStateMachine {
   }
 
   copy(): AuthorityStateMachine {
-    const records = new Map(this.tables.records())
+    const records = new Map(this.records())
     return new AuthorityStateMachine({ appliedIndex: this.applied, records }, this.knows)
   }
 

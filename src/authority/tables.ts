@@ -69,6 +69,11 @@ export class Tables {
     this.legacy.restored()
   }
 
+  addLease(lease: Lease): void {
+    this.leases.put(lease.leaseId, lease)
+    this.leaseOfKey.set(lease.scopeKey, lease.leaseId)
+  }
+
   leaseOf(key: ScopeKey): Lease | undefined {
     const id = this.leaseOfKey.get(key)
     return id === undefined ? undefined : this.leases.get(id)

@@ -36,6 +36,5 @@ export function beginTakeoverWait(tables: Tables, index: LogIndex, wait: Takeove
   const former = takeoverWaitIn(tables)
   if (former !== undefined) tables.leases.delete(former.leaseId)
   const ttlMs = Math.max(wait.ttlMs, former?.ttlMs ?? 0)
-  tables.leases.put(leaseId, { leaseId, scopeKey: KEY, grantor: wait.holder, renewals: 0, ...wait, ttlMs })
-  tables.leaseOfKey.set(KEY, leaseId)
+  tables.addLease({ leaseId, scopeKey: KEY, grantor: wait.holder, renewals: 0, ...wait, ttlMs })
 }

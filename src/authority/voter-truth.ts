@@ -1,15 +1,10 @@
 /** The status sentence that says how many machines vote, how many of them may be offline, and what would improve that. */
-import type { MachineKind, VoterPolicy } from './voter-plan.ts'
+import type { CandidateView } from './voter-plan.ts'
 import { isDesktop, isLaptop, isOutdated, seatsWithLaptopsLast } from './voter-seats.ts'
 
-interface Fact {
-  readonly name: string
-  readonly policy: VoterPolicy
-  readonly isWitness: boolean
-  readonly kind: MachineKind
+interface Fact extends Pick<CandidateView, 'name' | 'policy' | 'isWitness' | 'kind' | 'isConnected'> {
   readonly isAdmitted: boolean
   readonly isVoter: boolean
-  readonly isConnected: boolean
 }
 
 export function describeVoterStatus(members: readonly Fact[]): string {
@@ -63,11 +58,8 @@ function groupTruth(voters: readonly Fact[]): string {
   const group = `there are ${voters.length} voters`
   if (away.length === 0) return `${group}: ${spare} of them may be away`
   const left = spare - away.length
-  const names = namesOf(away)
   const isOrAre = away.length === 1 ? 'is' : 'are'
-  return left > 0
-    ? `${group}, and ${names} ${isOrAre} away: ${left} more may be away`
-    : `${group}, and ${names} ${isOrAre} away: no other may be away`
+  return `${group}, and ${namesOf(away)} ${isOrAre} away: ${left > 0 ? `${left} more` : 'no other'} may be away`
 }
 
 const namesOf = (facts: readonly Fact[]): string => facts.map(({ name }) => name).join(', ')

@@ -5,15 +5,10 @@ declare module 'multicast-dns' {
     readonly type: string
   }
 
-  type DnsRecord =
-    | { readonly name: string; readonly type: 'PTR'; readonly ttl: number; readonly data: string }
-    | { readonly name: string; readonly type: 'A'; readonly ttl: number; readonly data: string }
-    | {
-        readonly name: string
-        readonly type: 'SRV'
-        readonly ttl: number
-        readonly data: { readonly port: number; readonly target: string }
-      }
+  type DnsRecord = { readonly name: string; readonly ttl: number } & (
+    | { readonly type: 'PTR' | 'A'; readonly data: string }
+    | { readonly type: 'SRV'; readonly data: { readonly port: number; readonly target: string } }
+  )
 
   interface Answers {
     readonly answers: readonly DnsRecord[]

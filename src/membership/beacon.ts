@@ -12,15 +12,8 @@
  * disk is out of date and has lost a generation that the mesh remembers. It then takes a later generation, so that records of the lost
  * one do not count as newer.
  */
-import {
-  type BootMs,
-  bootMs,
-  CodedError,
-  encode,
-  type Incarnation,
-  incarnation,
-  LIMITS,
-} from '../base/index.ts'
+
+import { type BootMs, bootMs, encode, type Incarnation, incarnation, LIMITS } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
 import type { Heartbeat } from './gossip.ts'
@@ -31,6 +24,7 @@ import { heartbeatIntervalMs } from './options.ts'
 import { diffNodeRecords } from './record-change.ts'
 import { encodeRecordForSigning, type SignedRecord } from './signed-record.ts'
 import type { Table } from './table.ts'
+import { checkEncodedSize } from './wire-fields.ts'
 
 /** The sustained interval between early heartbeats, as a fraction of the regular interval. */
 const PROMPT_PART = 1 / 4
@@ -71,13 +65,7 @@ export class Beacon {
 
   /** @throws CodedError `limit.exceeded` above `LIMITS.nodeRecordBytesMax`; the old record stays. */
   changeRecord(record: NodeRecord, canWait = false): void {
-    const bytes = encode(record).length
-    if (bytes > LIMITS.nodeRecordBytesMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the node record',
-        got: `${bytes} bytes`,
-        max: `${LIMITS.nodeRecordBytesMax} bytes`,
-      })
+    checkEncodedSize(encode(record), LIMITS.nodeRecordBytesMax, 'the node record')
     this.record = record
     this.isRecordNew = true
     this.isRecordPressing ||= !canWait

@@ -2,16 +2,19 @@
  * The context that all parts of this core share: this node's id, the options, time, randomness, the agenda, local
  * health, and the list of effects.
  */
+
 import type { BootMs, PeerId, Random } from '../base/index.ts'
 import { type Timer, TimerHeap } from './agenda.ts'
 import type { MembershipEffect } from './events.ts'
 import { LocalHealth } from './local-health.ts'
 import type { Member } from './member.ts'
 import type { MembershipOptions } from './options.ts'
+import type { StreamMessage } from './stream-messages.ts'
 
-interface ContextInit {
+export interface ContextInit {
   readonly self: PeerId
   readonly options: MembershipOptions
+  /** The options for distant members. Defaults to `options`. */
   readonly farOptions?: MembershipOptions | undefined
   readonly random: Random
   readonly now: BootMs
@@ -53,6 +56,11 @@ export class Context {
 
   emit(effect: MembershipEffect): void {
     this.effects.push(effect)
+  }
+
+  /** Sends on the stream to `peer`. Without `dialTimeoutMs`, a peer that is not connected is not dialled. */
+  send(peer: PeerId, message: StreamMessage, dialTimeoutMs = 0): void {
+    this.emit({ type: 'send', peer, message, patienceMs: dialTimeoutMs })
   }
 
   /** Returns the effects since the last call. */

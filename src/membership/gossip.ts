@@ -3,11 +3,18 @@
  * transport passes on the proven peer id with the bytes. New kinds of message are added to the union; a node that does
  * not know a kind reports `wire.unknown_type` and continues.
  */
+
 import { z } from 'zod'
-import { CodedError, decode, encode, LIMITS } from '../base/index.ts'
+import { decode, encode, LIMITS } from '../base/index.ts'
 import { type OrdersGossip, ordersGossipSchema } from './order-gossip.ts'
-import { signatureSchema, signedRecordSchema } from './signed-record.ts'
-import { incarnationSchema, peerSchema } from './wire-fields.ts'
+import { signedRecordSchema } from './signed-record.ts'
+import {
+  checkEncodedSize,
+  decodeMessageType,
+  incarnationSchema,
+  peerSchema,
+  signatureSchema,
+} from './wire-fields.ts'
 
 /** A change of the record, for nodes that have the previous version. */
 const recordChangeSchema = z.object({
@@ -87,32 +94,17 @@ export type GossipMessage = Heartbeat | Suspect | Dead | Leave
 /** All messages on the topic. Admin orders have a core of their own. */
 type AnyGossip = GossipMessage | OrdersGossip
 
-const envelopeSchema = z.looseObject({ type: z.string().max(64) })
-
 /** @throws CodedError `limit.exceeded` above `LIMITS.gossipMessageBytesMax`. */
 export function encodeGossip(message: AnyGossip): Uint8Array {
-  const bytes = encode(message)
-  checkSize(bytes)
-  return bytes
+  return checkSize(encode(message))
 }
 
 /** @throws CodedError `limit.exceeded`, `wire.malformed`, `wire.unknown_type`. */
 export function decodeGossip(bytes: Uint8Array): AnyGossip {
   checkSize(bytes)
-  const { type } = decode(envelopeSchema, bytes, 'gossip message')
-  if (!isKnown(type)) throw new CodedError('wire.unknown_type', { what: 'gossip message', got: type })
+  const type = decodeMessageType(SCHEMAS, bytes, 'gossip message')
   return decode(SCHEMAS[type], bytes, `gossip message "${type}"`)
 }
 
-function isKnown(type: string): type is AnyGossip['type'] {
-  return Object.hasOwn(SCHEMAS, type)
-}
-
-function checkSize(bytes: Uint8Array): void {
-  if (bytes.length > LIMITS.gossipMessageBytesMax)
-    throw new CodedError('limit.exceeded', {
-      what: 'a gossip message',
-      got: `${bytes.length} bytes`,
-      max: `${LIMITS.gossipMessageBytesMax} bytes`,
-    })
-}
+const checkSize = (bytes: Uint8Array): Uint8Array =>
+  checkEncodedSize(bytes, LIMITS.gossipMessageBytesMax, 'a gossip message')

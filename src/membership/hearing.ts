@@ -12,20 +12,13 @@ import type { Records } from './records.ts'
 import type { Suspicions } from './suspicions.ts'
 import type { Table } from './table.ts'
 
-interface HearingParts {
-  readonly context: Context
-  readonly table: Table
-  readonly records: Records
-  readonly suspicions: Suspicions
-}
-
 export class MemberUpdateHandler {
   private readonly context: Context
   private readonly table: Table
   private readonly records: Records
   private readonly suspicions: Suspicions
 
-  constructor({ context, table, records, suspicions }: HearingParts) {
+  constructor(context: Context, table: Table, records: Records, suspicions: Suspicions) {
     this.context = context
     this.table = table
     this.records = records
@@ -57,8 +50,10 @@ export class MemberUpdateHandler {
   }
 
   leave(member: Member, { incarnation }: Leave): void {
-    if (!isPlausibleIncarnation(incarnation)) this.context.ignored.stale += 1
-    else if (this.table.learn(member, { incarnation, status: 'left' }, 'leave')) {
+    if (
+      isPlausibleIncarnation(incarnation) &&
+      this.table.learn(member, { incarnation, status: 'left' }, 'leave')
+    ) {
       member.lastSeen = this.context.now
       this.suspicions.prober.forget(member)
     } else this.context.ignored.stale += 1

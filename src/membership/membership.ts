@@ -11,10 +11,10 @@
  * accuses any member. Rejected: a "was suspended" input from the driver, which notices sleep but neither SIGSTOP nor a
  * hung event loop, and could come after the first late message.
  */
-import { assert, type BootMs, type PeerId, type Random, unreachable } from '../base/index.ts'
+import { assert, type BootMs, type PeerId, unreachable } from '../base/index.ts'
 import { Accusations } from './accusations.ts'
 import { Beacon, type SignRecord } from './beacon.ts'
-import { Context } from './context.ts'
+import { Context, type ContextInit } from './context.ts'
 import type {
   IgnoredMessages,
   MemberRoster,
@@ -25,7 +25,6 @@ import type {
 import type { GossipMessage } from './gossip.ts'
 import { MemberUpdateHandler } from './hearing.ts'
 import type { Member } from './member.ts'
-import type { MembershipOptions } from './options.ts'
 import { Records, type VerifyRecord } from './records.ts'
 import { Relays } from './relays.ts'
 import type { StreamMessage } from './stream-messages.ts'
@@ -33,17 +32,11 @@ import { Suspicions } from './suspicions.ts'
 import { AntiEntropy } from './sync.ts'
 import { Table } from './table.ts'
 
-interface MembershipInit {
-  readonly self: PeerId
+interface MembershipInit extends ContextInit {
   /** Higher than in any earlier generation of this node; the driver keeps it on disk. At least 1. */
   readonly life: number
-  readonly options: MembershipOptions
-  /** The options for distant members. Defaults to `options`. */
-  readonly farOptions?: MembershipOptions | undefined
   /** Includes this node. */
   readonly roster: MemberRoster
-  readonly random: Random
-  readonly now: BootMs
   /** Signs with this node's key. */
   readonly signRecord: SignRecord
   /** Verifies a signature with the public key of `peer`. */
@@ -81,8 +74,8 @@ export class Membership {
     this.records = new Records(context, table, init.verifyRecord)
     this.beacon = new Beacon(context, table, init.life, init.signRecord)
     const { beacon, records, suspicions } = this
-    this.hearing = new MemberUpdateHandler({ context, table, records, suspicions })
-    this.antiEntropy = new AntiEntropy({ context, table, beacon, records, suspicions })
+    this.hearing = new MemberUpdateHandler(context, table, records, suspicions)
+    this.antiEntropy = new AntiEntropy(context, table, beacon, records, suspicions)
   }
 
   /** @throws CodedError `limit.exceeded` for a `record` above `LIMITS.nodeRecordBytesMax`. */
@@ -159,12 +152,8 @@ export class Membership {
   /** Fires the due timers and returns the effects of the call. */
   private finish(): readonly MembershipEffect[] {
     const { context } = this
-    for (
-      let due = context.agenda.takeDue(context.now);
-      due !== undefined;
-      due = context.agenda.takeDue(context.now)
-    )
-      due.fire()
+    const { agenda, now } = context
+    for (let due = agenda.takeDue(now); due !== undefined; due = agenda.takeDue(now)) due.fire()
     if (!this.hasLeft) {
       if (this.table.refreshNeighbours()) {
         const { neighbours } = this.table
@@ -227,35 +216,29 @@ export class Membership {
   private message(peer: PeerId, message: StreamMessage): void {
     const from = this.sender(peer)
     if (from === undefined) return
+    // The incarnation in a `relayed` message is that of the probed member, not of the sender.
+    const hasOwnIncarnation = message.type === 'ping' || message.type === 'ack'
+    this.hearing.directly(from, hasOwnIncarnation ? message.incarnation : undefined)
     switch (message.type) {
       case 'ping':
-        this.hearing.directly(from, message.incarnation)
         if (message.accused !== undefined) this.beacon.accused(message.accused)
         return this.relays.answer(from, message)
       case 'ack':
-        this.hearing.directly(from, message.incarnation)
         this.suspicions.prober.acked(from, message)
         return this.relays.acked(from, message)
       case 'ping_req':
-        this.hearing.directly(from)
         return this.relays.ask(from, message)
       case 'relayed':
-        this.hearing.directly(from)
         return this.hearing.relayed(from, this.suspicions.prober.relayed(message), message.incarnation)
       case 'nack':
-        this.hearing.directly(from)
         return this.suspicions.prober.nacked(message.number)
       case 'sync':
-        this.hearing.directly(from)
         return this.antiEntropy.hearSync(from, message)
       case 'rows':
-        this.hearing.directly(from)
         return this.antiEntropy.hearRows(from, message)
       case 'want':
-        this.hearing.directly(from)
         return this.records.answer(from, message.peers)
       case 'records':
-        this.hearing.directly(from)
         for (const signed of message.records) this.records.take(signed)
         return
       default:

@@ -10,16 +10,14 @@
 import { z } from 'zod'
 import { isPlainData, LIMITS, type ProtocolFeature } from '../base/index.ts'
 
+const list = <Item extends z.ZodType>(item: Item, lengthMax: number) =>
+  z.array(item).max(lengthMax).readonly().nullish()
 const text = z.string().nullish()
 const texts = z.array(z.string()).readonly().nullish()
 const flag = z.boolean().nullish()
 const count = z.number().int().nonnegative().nullish()
 const amount = { cores: z.number().nonnegative(), memory_mib: z.number().nonnegative() }
-const addresses = z
-  .array(z.string().max(LIMITS.addressBytesMax))
-  .max(LIMITS.addressesMax)
-  .readonly()
-  .nullish()
+const addresses = list(z.string().max(LIMITS.addressBytesMax), LIMITS.addressesMax)
 
 /**
  * `TaskCapabilityHints`: labels and hints that the owner advertises. They never add a GPU that was not found by a
@@ -198,29 +196,24 @@ export const nodeRecordSchema = z
     /** The node votes, but never executes tasks. */
     witness: flag,
     /** Names of the functions that an embedding program registered on the node, which runs no others. Missing means none. */
-    functions: z
-      .array(z.string().max(LIMITS.functionNameCharsMax))
-      .max(LIMITS.functionsMax)
-      .readonly()
-      .nullish(),
+    functions: list(z.string().max(LIMITS.functionNameCharsMax), LIMITS.functionsMax),
     /** The names in the node's `[paths]`. The paths themselves are not published. */
-    path_names: z.array(z.string().max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().nullish(),
+    path_names: list(z.string().max(LIMITS.pathNameCharsMax), LIMITS.pathsMax),
     /** GPUs that get no work, each with a reason code. */
-    gpus_withheld: z
-      .array(z.looseObject({ uuid: z.string(), reason: z.string(), since_unix_ms: z.number().int() }))
-      .max(LIMITS.gpuDevicesMax)
-      .readonly()
-      .nullish(),
+    gpus_withheld: list(
+      z.looseObject({ uuid: z.string(), reason: z.string(), since_unix_ms: z.number().int() }),
+      LIMITS.gpuDevicesMax,
+    ),
     /**
      * The devices that a probe has found, in the order of their uuids, and whether a new task may use them. These facts
      * seldom change; the free memory is in `gpu_free_mib`. A label never adds a device.
      */
-    gpus: z.array(gpuSchema).max(LIMITS.gpuDevicesMax).readonly().nullish(),
+    gpus: list(gpuSchema, LIMITS.gpuDevicesMax),
     /** The memory in MiB that a new task may use on each of `gpus`. It is rounded, so that it seldom changes. */
-    gpu_free_mib: z.array(z.number().int().nonnegative()).max(LIMITS.gpuDevicesMax).readonly().nullish(),
+    gpu_free_mib: list(z.number().int().nonnegative(), LIMITS.gpuDevicesMax),
     /** Like `gpus` and `gpu_free_mib`, for AMD, with an architecture such as `gfx1030` in `compute`. Separate, because older nodes treat all `gpus` as NVIDIA. */
-    amd_gpus: z.array(gpuSchema).max(LIMITS.gpuDevicesMax).readonly().nullish(),
-    amd_gpu_free_mib: z.array(z.number().int().nonnegative()).max(LIMITS.gpuDevicesMax).readonly().nullish(),
+    amd_gpus: list(gpuSchema, LIMITS.gpuDevicesMax),
+    amd_gpu_free_mib: list(z.number().int().nonnegative(), LIMITS.gpuDevicesMax),
     /** Free space on the node for files uploaded with tasks. It is measured and rounded, so that it seldom changes. */
     files_room_bytes: count,
     /** Why the node cannot enforce resource limits; empty when it can. Missing means that its version does not support limits. */
@@ -228,7 +221,7 @@ export const nodeRecordSchema = z
     /** The node's container engine: `podman` or `docker`. */
     container_engine: text,
     /** The last call to the container engine failed. */
-    container_engine_down: z.boolean().nullish(),
+    container_engine_down: flag,
     /** Why the node cannot confine guests, and the peer id suffixes of the submitters that it trusts. Missing means that it accepts all submitters. */
     no_guests: z
       .looseObject({
@@ -242,27 +235,23 @@ export const nodeRecordSchema = z
      * The part of `capacity` that tasks have reserved. `by` is a suffix of the submitter's peer id. An entry without `by` covers the
      * other submitters, and what is held back for waiting tasks. `tasks` counts the tasks that reserve cores.
      */
-    reserved: z
-      .array(z.looseObject({ ...amount, by: text, tasks: z.int().nonnegative() }))
-      .max(LIMITS.recordedSubmittersMax + 1)
-      .readonly()
-      .nullish(),
+    reserved: list(
+      z.looseObject({ ...amount, by: text, tasks: z.int().nonnegative() }),
+      LIMITS.recordedSubmittersMax + 1,
+    ),
     /** The cores and memory that are in use without a reservation, beyond one core for each task. Rounded, so that it seldom changes. */
     other_use: z.looseObject(amount).nullish(),
     on_battery: flag,
     /** Changes whenever the node's shared models change. Missing means that it shares none. */
     models_version: count,
     /** The node's wake-on-LAN network cards, each with its IPv4 address such as `192.168.1.20/24`. Missing means that waking is not allowed. */
-    wake_cards: z
-      .array(
-        z.looseObject({
-          mac: z.string().max(LIMITS.addressBytesMax),
-          cidr: z.string().max(LIMITS.addressBytesMax),
-        }),
-      )
-      .max(LIMITS.wakeCardsMax)
-      .readonly()
-      .nullish(),
+    wake_cards: list(
+      z.looseObject({
+        mac: z.string().max(LIMITS.addressBytesMax),
+        cidr: z.string().max(LIMITS.addressBytesMax),
+      }),
+      LIMITS.wakeCardsMax,
+    ),
     /** The protocol features that the node's version supports (`base/features.ts`). Missing means none: version 0.1. */
     features: texts,
     /** Rises with each change within one incarnation. Set when the record is published. */

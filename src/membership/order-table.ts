@@ -10,7 +10,7 @@
  * machine are removed, and not accepted again. An earlier order that one of them had replaced is restored by the next sync with a table
  * that still has it.
  */
-import { LIMITS, type PeerId, type UnixMs } from '../base/index.ts'
+import { firstDifference, LIMITS, type PeerId, type UnixMs } from '../base/index.ts'
 import type { AdminState } from './admin-state.ts'
 import { type Expulsion, type ExpulsionVerdict, judgeExpulsions } from './expulsions.ts'
 import { compareTimes, HybridClock, type HybridTime } from './hybrid-clock.ts'
@@ -147,9 +147,7 @@ export class OrderTable {
   }
 
   rows(): readonly OrderRow[] {
-    return this.list().map(({ says: { subject, field, wallMs, counter }, signed }) => {
-      return { subject, field, wallMs, counter, id: orderId(signed) }
-    })
+    return this.list().map(rowOf)
   }
 
   /**
@@ -157,24 +155,13 @@ export class OrderTable {
    * merge can decide between them.
    */
   lackedBy(rows: readonly OrderRow[]): readonly Order[] {
-    const theirs = new Map(rows.map((row) => [rowKeyOf(row), row]))
-    return this.list().filter((order) => {
-      const row = theirs.get(rowKeyOf({ ...order.says, id: orderId(order.signed) }))
-      if (row === undefined) return true
-      return !isSame(row.id, orderId(order.signed)) && compareTimes(order.says, row) >= 0
-    })
+    const isMissing = missingFrom(rows)
+    return this.list().filter((order) => isMissing(rowOf(order)))
   }
 
   /** Whether a table with these rows may have an order that this one lacks. */
   lacksSomeOf(rows: readonly OrderRow[]): boolean {
-    const ours = new Map(
-      this.list().map((order) => [rowKeyOf({ ...order.says, id: orderId(order.signed) }), order]),
-    )
-    return rows.some((row) => {
-      const held = ours.get(rowKeyOf(row))
-      if (held === undefined) return true
-      return !isSame(row.id, orderId(held.signed)) && compareTimes(row, held.says) >= 0
-    })
+    return rows.some(missingFrom(this.rows()))
   }
 
   /** Recomputes which machines are expelled. Call it when the roster has changed. @returns whether the result changed. */
@@ -204,6 +191,19 @@ export class OrderTable {
   }
 }
 
+function rowOf({ says: { subject, field, wallMs, counter }, signed }: Order): OrderRow {
+  return { subject, field, wallMs, counter, id: orderId(signed) }
+}
+
+/** Builds a test for whether a table with `rows` holds neither a given order nor a later one that replaces it. */
+function missingFrom(rows: readonly OrderRow[]): (row: OrderRow) => boolean {
+  const byKey = new Map(rows.map((row) => [rowKeyOf(row), row]))
+  return (row) => {
+    const held = byKey.get(rowKeyOf(row))
+    return held === undefined || (!isSame(held.id, row.id) && compareTimes(row, held) >= 0)
+  }
+}
+
 const FREE: AdminState = { isQuarantined: false, isRetired: false, maintenance: undefined }
 
 type About = Pick<OrderRow, 'subject' | 'field'> & { readonly issuer?: PeerId }
@@ -212,9 +212,7 @@ const keyOf = ({ subject, field, issuer }: About): string =>
   field === 'expel' ? `${subject}/${field}/${issuer}` : `${subject}/${field}`
 
 /** A row does not name the issuer. An issuer expels a machine only once, so the id of the order identifies both. */
-const rowKeyOf = ({ subject, field, id }: Pick<OrderRow, 'subject' | 'field' | 'id'>): string =>
+const rowKeyOf = ({ subject, field, id }: OrderRow): string =>
   field === 'expel' ? `${subject}/${field}/${id.join('.')}` : `${subject}/${field}`
 
-function isSame(left: Uint8Array, right: Uint8Array): boolean {
-  return left.length === right.length && left.every((byte, at) => byte === right[at])
-}
+const isSame = (left: Uint8Array, right: Uint8Array): boolean => firstDifference(left, right) === undefined

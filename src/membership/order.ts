@@ -10,24 +10,16 @@
  * | `expel`       | the machine does not belong to the mesh (`expulsions.ts`). Never lifted                           |
  * | `freeze`      | new work only if it names the node; running work continues                                        |
  */
+
 import { z } from 'zod'
-import {
-  bytesSchema,
-  CodedError,
-  decode,
-  encode,
-  LIMITS,
-  type PeerId,
-  peerId,
-  type UnixMs,
-} from '../base/index.ts'
+import { bytesSchema, decode, encode, LIMITS, type PeerId, peerId, type UnixMs } from '../base/index.ts'
 import { compareTimes } from './hybrid-clock.ts'
+import { checkEncodedSize, signatureSchema } from './wire-fields.ts'
 
 export const ORDER_FIELDS = ['quarantine', 'maintenance', 'retire', 'expel', 'freeze'] as const
 export type OrderField = (typeof ORDER_FIELDS)[number]
 export const isOrderField = (text: string): text is OrderField => ORDER_FIELDS.some((field) => field === text)
 
-const SIGNATURE_BYTES = 64
 /** The first 128 bits of the signature, which no two orders share. */
 export const ORDER_ID_BYTES = 16
 
@@ -72,7 +64,7 @@ export type MaintenanceStatement = Extract<OrderStatement, { field: 'maintenance
 
 export const signedOrderSchema = z.object({
   statement: bytesSchema.refine((bytes) => bytes.length <= LIMITS.orderBytesMax, 'too long'),
-  signature: bytesSchema.refine((bytes) => bytes.length === SIGNATURE_BYTES, '64 bytes'),
+  signature: signatureSchema,
 })
 export type SignedOrder = Readonly<z.output<typeof signedOrderSchema>>
 
@@ -84,13 +76,7 @@ export interface Order {
 
 /** The bytes to be signed. @throws CodedError `limit.exceeded` */
 export function encodeStatement(statement: OrderStatement): Uint8Array {
-  const bytes = encode(statement)
-  if (bytes.length <= LIMITS.orderBytesMax) return bytes
-  throw new CodedError('limit.exceeded', {
-    what: 'an admin order',
-    got: `${bytes.length} bytes`,
-    max: `${LIMITS.orderBytesMax} bytes`,
-  })
+  return checkEncodedSize(encode(statement), LIMITS.orderBytesMax, 'an admin order')
 }
 
 /** @throws CodedError `wire.malformed`, `input.invalid` */
@@ -110,19 +96,10 @@ export const orderId = ({ signature }: SignedOrder): Uint8Array => signature.sub
 export function compareOrders(left: Order, right: Order): number {
   return (
     compareTimes(left.says, right.says) ||
-    compareStrictness(left.says, right.says) ||
-    compareBytes(left.signed.statement, right.signed.statement) ||
-    compareBytes(left.signed.signature, right.signed.signature)
+    compareLexically(strictness(left.says), strictness(right.says)) ||
+    compareLexically(left.signed.statement, right.signed.statement) ||
+    compareLexically(left.signed.signature, right.signed.signature)
   )
-}
-
-function compareStrictness(left: OrderStatement, right: OrderStatement): number {
-  const [ours, theirs] = [strictness(left), strictness(right)]
-  for (const [at, value] of ours.entries()) {
-    const other = theirs[at] ?? 0
-    if (value !== other) return value < other ? -1 : 1
-  }
-  return 0
 }
 
 /** On is stricter than off, longer is stricter than shorter, and an early end of running work is stricter than a late one. */
@@ -132,11 +109,14 @@ function strictness(says: OrderStatement): readonly number[] {
   return [1, says.untilUnixMs ?? never, -(says.drainDeadlineUnixMs ?? never)]
 }
 
-function compareBytes(left: Uint8Array, right: Uint8Array): number {
-  for (const [at, byte] of left.entries()) {
+function compareLexically(
+  left: Uint8Array | readonly number[],
+  right: Uint8Array | readonly number[],
+): number {
+  for (const [at, value] of left.entries()) {
     const other = right[at]
     if (other === undefined) return 1
-    if (byte !== other) return byte - other
+    if (value !== other) return value - other
   }
   return left.length - right.length
 }

@@ -18,7 +18,7 @@ import { firstIncarnation, generationOf } from './incarnation.ts'
 import type { Member } from './member.ts'
 import { Probe } from './probe.ts'
 import { RoundTrip } from './rtt.ts'
-import type { Ack, PingReq, Relayed } from './stream-messages.ts'
+import type { Ack, Ping, PingReq, Relayed } from './stream-messages.ts'
 import type { Table } from './table.ts'
 
 /** The fraction of a probe's remaining time after which a nack is sent. The rest allows for the nack's delivery. */
@@ -84,17 +84,13 @@ export class Prober {
     probe.isAccusing = isAccused(member)
     this.underWay.set(probe.number, member)
     const lengthMs = this.arm(member, probe)
-    context.emit({
-      type: 'send',
-      peer: member.peer,
-      patienceMs: lengthMs,
-      message: {
-        type: 'ping',
-        number: probe.number,
-        incarnation: this.table.self.incarnation,
-        ...(probe.isAccusing ? { accused: member.incarnation } : {}),
-      },
-    })
+    const ping: Ping = {
+      type: 'ping',
+      number: probe.number,
+      incarnation: this.table.self.incarnation,
+      ...(probe.isAccusing ? { accused: member.incarnation } : {}),
+    }
+    context.send(member.peer, ping, lengthMs)
   }
 
   /** Restarts the probe's timer with its full duration. @returns that duration in ms. */
@@ -171,7 +167,7 @@ export class Prober {
   /** Restarts the in-flight probes, because this process was suspended and could not receive their acks. */
   restart(): void {
     for (const member of [...this.underWay.values()]) {
-      if (member.probe !== undefined) this.end(member.probe)
+      this.forget(member)
       this.start(member)
     }
   }
@@ -251,7 +247,7 @@ export class Prober {
     for (const { peer, isFar } of this.others(member)) {
       // The probe of a nearby member may end before a distant node's nack can arrive, so that nack is not expected.
       if (member.isFar || !isFar) probe.nacksDue += 1
-      context.emit({ type: 'send', peer, message, patienceMs: 0 })
+      context.send(peer, message)
     }
   }
 

@@ -9,16 +9,11 @@
  *
  * Two values are equal when their canonical encodings are, because the encoding is signed and sent.
  */
-import { CodedError, encode, LIMITS, validateDecoded } from '../base/index.ts'
+import { CodedError, encode, firstDifference, LIMITS, validateDecoded } from '../base/index.ts'
+import type { RecordChange } from './gossip.ts'
 import { type NodeRecord, nodeRecordSchema } from './node-record.ts'
 
-/** The difference between two records of the same node. */
-interface FieldChanges {
-  /** Fields with their new values. */
-  readonly set: Readonly<Record<string, unknown>>
-  /** Names of removed fields. */
-  readonly unset: readonly string[]
-}
+type FieldChanges = Pick<RecordChange, 'set' | 'unset'>
 
 /** @returns `undefined` when the whole `next` is not larger than its change, or when the change exceeds its limits. */
 export function diffNodeRecords(old: NodeRecord, next: NodeRecord): FieldChanges | undefined {
@@ -52,6 +47,5 @@ function fieldsOf(record: NodeRecord): [string, unknown][] {
 function isSame(one: unknown, other: unknown): boolean {
   if (one === other) return true
   if (typeof one !== 'object' || typeof other !== 'object') return false
-  const [left, right] = [encode(one), encode(other)]
-  return left.length === right.length && left.every((byte, index) => byte === right[index])
+  return firstDifference(encode(one), encode(other)) === undefined
 }

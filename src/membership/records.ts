@@ -55,15 +55,9 @@ export class Records {
     const { record: known } = member
     // A node without the previous version asks for the whole record (`MemberUpdateHandler.heartbeat`).
     if (known === undefined || known.version !== from) return
-    const { peer, life } = known
     try {
-      this.take({
-        peer,
-        life,
-        version: from + 1,
-        record: applyRecordChange(known.record, { set, unset }),
-        signature,
-      })
+      const record = applyRecordChange(known.record, { set, unset })
+      this.take({ ...known, version: from + 1, record, signature })
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown
       this.context.ignored.foreignRecord += 1
@@ -72,7 +66,7 @@ export class Records {
 
   /** Asks for the records of `peers`, because their announced versions are missing here. */
   ask(whom: PeerId, peers: readonly PeerId[]): void {
-    this.context.emit({ type: 'send', peer: whom, message: { type: 'want', peers }, patienceMs: 0 })
+    this.context.send(whom, { type: 'want', peers })
   }
 
   /** Sends the requested records that this node has, split into messages of the permitted size. */
@@ -83,17 +77,13 @@ export class Records {
       const member = this.table.other(peer)
       if (member?.record === undefined) continue
       if (records.length > 0 && bytes + member.recordBytes > LIMITS.syncRecordsBytesMax) {
-        this.send(from, records)
+        this.context.send(from.peer, { type: 'records', records })
         records = []
         bytes = 0
       }
       records.push(member.record)
       bytes += member.recordBytes
     }
-    if (records.length > 0) this.send(from, records)
-  }
-
-  private send(to: Member, records: readonly SignedRecord[]): void {
-    this.context.emit({ type: 'send', peer: to.peer, message: { type: 'records', records }, patienceMs: 0 })
+    if (records.length > 0) this.context.send(from.peer, { type: 'records', records })
   }
 }

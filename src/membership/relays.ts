@@ -38,20 +38,15 @@ export class Relays {
   answer(from: Member, { number, onBehalfOf }: Ping): void {
     const asker = onBehalfOf === undefined ? undefined : this.table.find(onBehalfOf.peer)
     if (onBehalfOf === undefined) from.lastPing = number
-    this.context.emit({
-      type: 'send',
-      peer: from.peer,
-      patienceMs: 0,
-      message: {
-        type: 'ack',
-        number,
-        incarnation: this.table.self.incarnation,
-        ...(onBehalfOf === undefined ? {} : { heardDirectly: (asker?.lastPing ?? 0) >= onBehalfOf.number }),
-      },
+    this.context.send(from.peer, {
+      type: 'ack',
+      number,
+      incarnation: this.table.self.incarnation,
+      ...(onBehalfOf === undefined ? {} : { heardDirectly: (asker?.lastPing ?? 0) >= onBehalfOf.number }),
     })
   }
 
-  ask(asker: Member, { number, target: peer, accused, patienceMs }: PingReq): void {
+  ask(asker: Member, { number, target: peer, accused, patienceMs: timeoutMs }: PingReq): void {
     const target = this.table.other(peer)
     if (target === undefined || target === this.table.self) return
     if (this.underWay.size >= LIMITS.relaysMax) {
@@ -64,19 +59,15 @@ export class Relays {
       this.nack(asker, number)
     })
     this.underWay.set(own, { asker, number, target, timer })
-    this.context.after(timer, patienceMs)
-    this.context.emit({
-      type: 'send',
-      peer,
-      patienceMs,
-      message: {
-        type: 'ping',
-        number: own,
-        incarnation: this.table.self.incarnation,
-        ...(accused === undefined ? {} : { accused }),
-        onBehalfOf: { peer: asker.peer, number },
-      },
-    })
+    this.context.after(timer, timeoutMs)
+    const ping: Ping = {
+      type: 'ping',
+      number: own,
+      incarnation: this.table.self.incarnation,
+      ...(accused === undefined ? {} : { accused }),
+      onBehalfOf: { peer: asker.peer, number },
+    }
+    this.context.send(peer, ping, timeoutMs)
   }
 
   /** Passes an answer on to the node that asked for it. */
@@ -85,11 +76,11 @@ export class Relays {
     if (relay === undefined || relay.target !== from) return
     this.underWay.delete(number)
     this.context.agenda.cancel(relay.timer)
-    this.context.emit({
-      type: 'send',
-      peer: relay.asker.peer,
-      patienceMs: 0,
-      message: { type: 'relayed', number: relay.number, incarnation, heardDirectly: heardDirectly ?? false },
+    this.context.send(relay.asker.peer, {
+      type: 'relayed',
+      number: relay.number,
+      incarnation,
+      heardDirectly: heardDirectly ?? false,
     })
   }
 
@@ -100,6 +91,6 @@ export class Relays {
   }
 
   private nack(asker: Member, number: number): void {
-    this.context.emit({ type: 'send', peer: asker.peer, patienceMs: 0, message: { type: 'nack', number } })
+    this.context.send(asker.peer, { type: 'nack', number })
   }
 }

@@ -3,14 +3,11 @@
  * the addresses at which its author is dialled. It covers the author, the generation, the version and the record, in the canonical
  * encoding of `encode`. The driver signs and verifies, because a core has no cryptography.
  */
+
 import { z } from 'zod'
-import { bytesSchema, encode, type PeerId } from '../base/index.ts'
+import { encode, type PeerId } from '../base/index.ts'
 import { type NodeRecord, nodeRecordSchema } from './node-record.ts'
-import { peerSchema } from './wire-fields.ts'
-
-const SIGNATURE_BYTES = 64
-
-export const signatureSchema = bytesSchema.refine((bytes) => bytes.length === SIGNATURE_BYTES, '64 bytes')
+import { peerSchema, signatureSchema } from './wire-fields.ts'
 
 export const signedRecordSchema = z.object({
   peer: peerSchema,

@@ -9,10 +9,11 @@
  *
  * A node that does not know a kind of message reports `wire.unknown_type` and continues.
  */
+
 import { z } from 'zod'
-import { CodedError, decode, encode, LIMITS } from '../base/index.ts'
+import { decode, encode, LIMITS } from '../base/index.ts'
 import { signedRecordSchema } from './signed-record.ts'
-import { incarnationSchema, peerSchema } from './wire-fields.ts'
+import { decodeMessageType, incarnationSchema, peerSchema } from './wire-fields.ts'
 
 /**
  * The number of parts of the table whose hashes are compared (`table-hash.ts`). All members must use the same number.
@@ -131,21 +132,12 @@ export type Relayed = Readonly<z.output<typeof relayedSchema>>
 export type Sync = Readonly<z.output<typeof syncSchema>>
 export type Rows = Readonly<z.output<typeof rowsSchema>>
 export type Row = Readonly<z.output<typeof rowSchema>>
-export type StreamMessage = {
-  [Kind in keyof typeof SCHEMAS]: Readonly<z.output<(typeof SCHEMAS)[Kind]>>
-}[keyof typeof SCHEMAS]
-
-const envelopeSchema = z.looseObject({ type: z.string().max(64) })
+export type StreamMessage = Readonly<z.output<(typeof SCHEMAS)[keyof typeof SCHEMAS]>>
 
 export const encodeStreamMessage = (message: StreamMessage): Uint8Array => encode(message)
 
 /** @throws CodedError `wire.malformed`, `wire.unknown_type`. */
 export function decodeStreamMessage(bytes: Uint8Array): StreamMessage {
-  const { type } = decode(envelopeSchema, bytes, 'membership message')
-  if (!isKnown(type)) throw new CodedError('wire.unknown_type', { what: 'membership message', got: type })
+  const type = decodeMessageType(SCHEMAS, bytes, 'membership message')
   return decode(SCHEMAS[type], bytes, `membership message "${type}"`)
-}
-
-function isKnown(type: string): type is StreamMessage['type'] {
-  return Object.hasOwn(SCHEMAS, type)
 }

@@ -17,21 +17,13 @@ import { Timer } from './agenda.ts'
 import type { Beacon } from './beacon.ts'
 import type { Context } from './context.ts'
 import { generationOf, isPlausibleIncarnation } from './incarnation.ts'
-import { type Member, type MemberStatusFact, overrules } from './member.ts'
+import { type Member, overrules } from './member.ts'
 import { syncIntervalMs } from './options.ts'
 import type { Records } from './records.ts'
-import type { Row, Rows, StreamMessage, Sync } from './stream-messages.ts'
+import type { Row, Rows, Sync } from './stream-messages.ts'
 import type { Suspicions } from './suspicions.ts'
 import type { Table } from './table.ts'
 import { bucketOf } from './table-hash.ts'
-
-interface AntiEntropyParts {
-  readonly context: Context
-  readonly table: Table
-  readonly beacon: Beacon
-  readonly records: Records
-  readonly suspicions: Suspicions
-}
 
 export class AntiEntropy {
   private readonly context: Context
@@ -41,7 +33,7 @@ export class AntiEntropy {
   private readonly suspicions: Suspicions
   private readonly timer = new Timer(() => this.takeTurn())
 
-  constructor({ context, table, beacon, records, suspicions }: AntiEntropyParts) {
+  constructor(context: Context, table: Table, beacon: Beacon, records: Records, suspicions: Suspicions) {
     this.context = context
     this.table = table
     this.beacon = beacon
@@ -63,12 +55,13 @@ export class AntiEntropy {
     const own = this.table.hash
     if (hash === own.text) return
     if (buckets === undefined) {
-      this.send(from, { type: 'sync', hash: own.text, buckets: own.buckets })
+      this.context.send(from.peer, { type: 'sync', hash: own.text, buckets: own.buckets })
       return
     }
     const ownBuckets = own.buckets
     const differing = buckets.flatMap((theirs, bucket) => (theirs === ownBuckets[bucket] ? [] : [bucket]))
-    for (const part of this.parts(differing)) this.send(from, { type: 'rows', ...part, isAsking: true })
+    for (const part of this.parts(differing))
+      this.context.send(from.peer, { type: 'rows', ...part, isAsking: true })
   }
 
   hearRows(from: Member, { rows, buckets, isAsking }: Rows): void {
@@ -81,7 +74,7 @@ export class AntiEntropy {
     if (newer.length > 0) this.records.ask(from.peer, newer)
     if (!isAsking) return
     for (const part of this.parts(buckets, (member) => isNewerThan(member, theirs.get(member.peer))))
-      this.send(from, { type: 'rows', ...part, isAsking: false })
+      this.context.send(from.peer, { type: 'rows', ...part, isAsking: false })
   }
 
   private takeTurn(): void {
@@ -96,7 +89,7 @@ export class AntiEntropy {
   }
 
   private compareWith(member: Member): void {
-    this.send(member, { type: 'sync', hash: this.table.hash.text })
+    this.context.send(member.peer, { type: 'sync', hash: this.table.hash.text })
   }
 
   /** @returns whether `from` has a newer record of the member. */
@@ -157,10 +150,6 @@ export class AntiEntropy {
     }
     return parts
   }
-
-  private send(to: Member, message: StreamMessage): void {
-    this.context.emit({ type: 'send', peer: to.peer, message, patienceMs: 0 })
-  }
 }
 
 function rowOf(member: Member): Row {
@@ -176,8 +165,6 @@ function rowOf(member: Member): Row {
 
 function isNewerThan(member: Member, row: Row | undefined): boolean {
   if (row === undefined) return true
-  const { status, incarnation } = rowOf(member)
-  const own: MemberStatusFact = { status, incarnation }
-  if (overrules(own, row)) return true
-  return member.isThere && incarnation === row.incarnation && member.recordVersion > row.recordVersion
+  if (overrules(rowOf(member), row)) return true
+  return member.isThere && member.incarnation === row.incarnation && member.recordVersion > row.recordVersion
 }

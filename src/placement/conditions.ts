@@ -7,6 +7,7 @@ import { formatSize, REASONS, type Reason } from '../base/index.ts'
 import { capacityConditions } from './capacity.ts'
 import { chooseGpusForTask, type Device, filterAcceptedGpus, kindOf } from './devices.ts'
 import { labelsMissing } from './labels.ts'
+import { GPU_HELD_REASONS } from './passing.ts'
 import type { Candidate, PlacementTask } from './plan.ts'
 
 /** @param against the result of `findObjections`. */
@@ -15,13 +16,15 @@ export function describeRequiredChanges(
   candidate: Candidate,
   against: readonly Reason[],
 ): readonly string[] {
-  const isAboutDevices = against.some((reason) => HOLDING.has(reason))
+  const isAboutDevices = against.some((reason) => GPU_HELD_REASONS.has(reason))
   const known = {
     ...generalConditions(candidate.nodeId),
     ...lacking(task, candidate),
     ...capacityConditions(task, candidate),
   }
-  const conditions = against.flatMap((reason) => (HOLDING.has(reason) ? [] : (known[reason] ?? reason)))
+  const conditions = against.flatMap((reason) =>
+    GPU_HELD_REASONS.has(reason) ? [] : (known[reason] ?? reason),
+  )
   return isAboutDevices ? [...conditions, ...freeing(task, candidate.machine?.gpus ?? [])] : conditions
 }
 
@@ -102,19 +105,6 @@ const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
   gpu_no_access: `the account of ${node} must be allowed to use its GPU (${REASONS.gpu_no_access.hint})`,
   gpu_driver_updated: `${node} must be restarted`,
 })
-
-/** Reasons that are about single GPUs: `freeing` says which of them have to become free. */
-const HOLDING: ReadonlySet<Reason> = new Set<Reason>([
-  'gpu_leased',
-  'gpu_foreign_use',
-  'gpu_serving',
-  'gpu_memory_taken',
-  'gpu_quarantined',
-  'gpu_not_quiet',
-  'gpu_driver_silent',
-  'gpu_lost',
-  'gpu_unreadable',
-])
 
 /** Describes which GPUs must be freed for the task to fit, the easiest first. */
 function freeing({ resources }: PlacementTask, gpus: readonly Device[]): readonly string[] {

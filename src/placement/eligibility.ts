@@ -95,24 +95,8 @@ function objectToWorker(found: Reason[], { status, connected, isOutdated, sleep 
 const refusesOthers = ({ machine, remoteExecute, isSubmitter }: Candidate): boolean =>
   machine !== undefined && !remoteExecute && !isSubmitter
 
-function objectToMachine(
-  found: Reason[],
-  task: PlacementTask,
-  candidate: Candidate,
-  {
-    gpus,
-    driver,
-    cuda,
-    cpus = 0,
-    labels,
-    paths,
-    gpuProblem,
-    amdProblem,
-    limitBlockers,
-    engine,
-    isEngineDown,
-  }: Machine,
-): void {
+function objectToMachine(found: Reason[], task: PlacementTask, candidate: Candidate, machine: Machine): void {
+  const { gpus, driver, cuda, cpus = 0, labels, paths, engine, isEngineDown } = machine
   const { id, function: called, resources } = task
   const { functions, reservedFor } = candidate
   if (called !== undefined && !functions.includes(called)) found.push('function_not_registered')
@@ -123,13 +107,13 @@ function objectToMachine(
   if (resources.image !== undefined && engine === undefined)
     found.push(candidate.knowsImages === true ? 'engine_missing' : 'images_missing')
   if (resources.image !== undefined && isEngineDown === true) found.push('engine_down')
-  if (hasLimits(resources)) found.push(...findLimitBlockers(resources, limitBlockers))
+  if (hasLimits(resources)) found.push(...findLimitBlockers(resources, machine.limitBlockers))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return
   // The GPUs are unknown while their driver has a problem, so the task can wait until that is solved.
   const problem =
-    (acceptsGpuKind(resources, 'nvidia') ? gpuProblem : undefined) ??
-    (acceptsGpuKind(resources, 'amd') ? amdProblem : undefined)
+    (acceptsGpuKind(resources, 'nvidia') ? machine.gpuProblem : undefined) ??
+    (acceptsGpuKind(resources, 'amd') ? machine.amdProblem : undefined)
   if (problem !== undefined && filterAcceptedGpus(resources, gpus).length === 0)
     return void found.push(problem)
   if (!isVersionAtLeast(driver, resources.min_driver)) found.push('driver_too_old')

@@ -4,6 +4,19 @@
  */
 import type { Reason } from '../base/index.ts'
 
+/** Reasons why a single GPU is not available now. */
+export const GPU_HELD_REASONS: ReadonlySet<Reason> = new Set<Reason>([
+  'gpu_leased',
+  'gpu_foreign_use',
+  'gpu_serving',
+  'gpu_memory_taken',
+  'gpu_quarantined',
+  'gpu_not_quiet',
+  'gpu_driver_silent',
+  'gpu_lost',
+  'gpu_unreadable',
+])
+
 const PASSING: ReadonlySet<Reason> = new Set<Reason>([
   'worker_tried_before',
   'maintenance',
@@ -17,16 +30,8 @@ const PASSING: ReadonlySet<Reason> = new Set<Reason>([
   'cores_taken',
   'memory_taken',
   'reserved_for_earlier',
-  'gpu_leased',
-  'gpu_foreign_use',
-  'gpu_serving',
-  'gpu_memory_taken',
-  'gpu_quarantined',
-  'gpu_not_quiet',
-  'gpu_driver_silent',
+  ...GPU_HELD_REASONS,
   'gpu_driver_updated',
-  'gpu_lost',
-  'gpu_unreadable',
   'engine_down',
 ])
 

@@ -174,8 +174,9 @@ function whyNotChosen(
   policy: PlacementPolicy,
 ): readonly Reason[] {
   if (candidate.self && task.typedOn === undefined) return ['local_is_last_resort']
-  const [own, best] = [candidate, chosen].map((one) => scoreOf(task, one, policy))
-  if (own === undefined || best === undefined || pointsOf(own) === pointsOf(best)) return ['equal_to_chosen']
+  const own = scoreOf(task, candidate, policy)
+  const best = scoreOf(task, chosen, policy)
+  if (pointsOf(own) === pointsOf(best)) return ['equal_to_chosen']
   return WORSE_SCORE_REASONS.flatMap(([part, reason]) => (own[part] > best[part] ? [reason] : []))
 }
 

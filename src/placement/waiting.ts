@@ -12,7 +12,7 @@
 
 import { LIMITS, type PeerId, present, type TaskId } from '../base/index.ts'
 import { withReservation } from './capacity.ts'
-import { chooseGpusForTask } from './devices.ts'
+import { chooseGpusForTask, type Device } from './devices.ts'
 import { reservesWithoutGpus } from './filling.ts'
 import { choose } from './place.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
@@ -99,23 +99,16 @@ export function withTask(node: Candidate, task: PlacementTask): Candidate {
 
 /** Like `withTask`, but without reserving the task's cores and memory. */
 export function withGpusOf(node: Candidate, { resources }: PlacementTask): Candidate {
-  const { machine, runningTasks } = node
-  const taken = new Set(machine === undefined ? [] : chooseGpusForTask(resources, machine.gpus)?.devices)
+  const { machine } = node
+  const runningTasks = node.runningTasks + 1
+  if (machine === undefined) return { ...node, runningTasks }
+  const taken = new Set(chooseGpusForTask(resources, machine.gpus)?.devices)
   const { share_gpu, min_vram_mib: vram = 0 } = resources
-  const gpus = machine?.gpus.map((device) =>
-    taken.has(device)
-      ? {
-          ...device,
-          state: share_gpu === true ? ('shared' as const) : ('leased' as const),
-          freeMib: device.freeMib - vram,
-        }
-      : device,
+  const state: Device['state'] = share_gpu === true ? 'shared' : 'leased'
+  const gpus = machine.gpus.map((device) =>
+    taken.has(device) ? { ...device, state, freeMib: device.freeMib - vram } : device,
   )
-  return {
-    ...node,
-    runningTasks: runningTasks + 1,
-    machine: machine === undefined || gpus === undefined ? machine : { ...machine, gpus },
-  }
+  return { ...node, runningTasks, machine: { ...machine, gpus } }
 }
 
 const NOTHING: SessionShare = { atWork: 0, lastTurn: 0 }
@@ -124,13 +117,7 @@ const NOTHING: SessionShare = { atWork: 0, lastTurn: 0 }
 type Line = TaskAwaitingPlacement[]
 
 function linesOf(waiting: readonly TaskAwaitingPlacement[]): Set<Line> {
-  const lines = new Map<string, Line>()
-  for (const one of waiting) {
-    const key = `${one.priority} ${one.session}`
-    const line = lines.get(key) ?? []
-    line.push(one)
-    lines.set(key, line)
-  }
+  const lines = Map.groupBy(waiting, ({ priority, session }) => `${priority} ${session}`)
   for (const line of lines.values()) line.sort((one, other) => compareAges(other, one))
   return new Set(lines.values())
 }

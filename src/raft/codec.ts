@@ -6,6 +6,7 @@
  *
  * Fields are checked by hand instead of by schemas, which take three times as long for a batch of entries.
  */
+
 import {
   assert,
   CodedError,
@@ -20,7 +21,7 @@ import {
 import { FieldReader } from './codec-fields.ts'
 import type { Entry, EntryKind } from './entry.ts'
 import { entryBytes } from './log.ts'
-import type { RaftMessage } from './messages.ts'
+import type { Envelope, RaftMessage } from './messages.ts'
 
 const WHAT = 'raft message'
 /** The position of a type is its code on the wire. Add new types at the end and never reorder. */
@@ -137,8 +138,6 @@ function readMessage(from: PeerId, to: PeerId, fields: FieldReader): RaftMessage
   return message
 }
 
-type Envelope = Pick<RaftMessage, 'from' | 'to' | 'term'>
-
 function readFields(type: RaftMessage['type'], envelope: Envelope, fields: FieldReader): RaftMessage {
   const { from, to, term } = envelope
   switch (type) {
@@ -165,13 +164,8 @@ function readFields(type: RaftMessage['type'], envelope: Envelope, fields: Field
       return { type, from, to, term, round: fields.index() }
     case 'install-snapshot': {
       const end = { index: fields.index(), term: fields.term() }
-      return {
-        type,
-        from,
-        to,
-        term,
-        snapshot: { ...end, configuration: fields.bytes(), data: fields.bytes() },
-      }
+      const snapshot = { ...end, configuration: fields.bytes(), data: fields.bytes() }
+      return { type, from, to, term, snapshot }
     }
     case 'timeout-now':
       return { type, from, to, term }

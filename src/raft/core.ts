@@ -55,7 +55,7 @@ import type {
 } from './messages.ts'
 import { checkOptions, type RaftOptions } from './options.ts'
 import { Pledges } from './pledges.ts'
-import type { ProposeResult, ReadResult, TransferResult } from './proposal.ts'
+import type { NotLeader, ProposeResult, ReadResult, TransferResult } from './proposal.ts'
 import { confirmReads, requestRead } from './reading.ts'
 import type { Ready, Role, RoleChange } from './ready.ts'
 import { answerStale, findProtocolViolation } from './reception.ts'
@@ -82,7 +82,7 @@ interface RaftCoreInit {
   readonly appliedIndex?: LogIndex
 }
 
-type NotLeader = Extract<ProposeResult, { readonly reason: 'not-leader' }>
+const BEYOND_LOG: StepResult = { outcome: 'refused', reason: 'beyond-log' }
 
 export class RaftCore {
   /** The term and last entry that each peer has reported as persisted. */
@@ -369,30 +369,42 @@ export class RaftCore {
     }
   }
 
-  private dispatchToLeader(
-    message: Extract<RaftMessage, { type: 'append-accepted' | 'append-rejected' | 'heartbeat-response' }>,
-  ): StepResult {
-    const { state } = this
-    if (state.role.role !== 'leader') return { outcome: 'ignored', reason: 'not-expected' }
-    const { leadership } = state.role
+  /** Handles a follower's answer to the leader (§5.3). */
+  private dispatchToLeader(message: AppendAccepted | AppendRejected | HeartbeatResponse): StepResult {
+    const { state, leadership } = this
+    if (leadership === undefined) return { outcome: 'ignored', reason: 'not-expected' }
+    if (message.type === 'append-accepted') this.trackPledge(message)
+    const progress = leadership.progress.get(message.from)
+    if (progress === undefined) return { outcome: 'ignored', reason: 'unknown-peer' }
+    const { log } = state
     switch (message.type) {
       case 'append-accepted':
-        return this.accepted(leadership, message)
+        if (message.matchIndex > log.lastIndex) return BEYOND_LOG
+        progress.active = true
+        if (progress.accepted(message.matchIndex, log.baseIndex)) {
+          continueTransfer(state, leadership)
+          advanceCommit(state, leadership)
+        }
+        return HANDLED
       case 'append-rejected':
-        return onAppendRejected(state, leadership, message)
+        if (message.rejectedIndex > log.lastIndex) return BEYOND_LOG
+        progress.active = true
+        progress.rejected(message.rejectedIndex, log.lastNotAfter(message.hintIndex, message.hintTerm))
+        return HANDLED
       case 'heartbeat-response':
-        return onHeartbeatResponse(state, leadership, message)
+        if (message.round > leadership.heartbeatRound) return BEYOND_LOG
+        progress.active = true
+        progress.answeredHeartbeat(log.lastIndex, message.round)
+        confirmReads(state, leadership)
+        return HANDLED
       default:
         return unreachable(message)
     }
   }
 
-  private accepted(leadership: Leadership, message: AppendAccepted): StepResult {
-    const { state, pledges } = this
-    const { from, term, matchIndex: index } = message
-    const entryTerm = state.log.termAt(index)
-    if (entryTerm !== undefined) pledges.track(from, { term, index, entryTerm })
-    return onAppendAccepted(state, leadership, message)
+  private trackPledge({ from, term, matchIndex: index }: AppendAccepted): void {
+    const entryTerm = this.state.log.termAt(index)
+    if (entryTerm !== undefined) this.pledges.track(from, { term, index, entryTerm })
   }
 
   private notLeader(): NotLeader {
@@ -409,40 +421,4 @@ export class RaftCore {
       state.role.role !== reported.role || state.term !== reported.term || state.leader !== reported.leader
     )
   }
-}
-
-/** How a leader handles the answers of its followers (§5.3). */
-function onAppendAccepted(state: RaftState, leadership: Leadership, response: AppendAccepted): StepResult {
-  const progress = leadership.progress.get(response.from)
-  if (progress === undefined) return { outcome: 'ignored', reason: 'unknown-peer' }
-  if (response.matchIndex > state.log.lastIndex) return { outcome: 'refused', reason: 'beyond-log' }
-  progress.active = true
-  if (progress.accepted(response.matchIndex, state.log.baseIndex)) {
-    continueTransfer(state, leadership)
-    advanceCommit(state, leadership)
-  }
-  return HANDLED
-}
-
-function onAppendRejected(state: RaftState, leadership: Leadership, response: AppendRejected): StepResult {
-  const progress = leadership.progress.get(response.from)
-  if (progress === undefined) return { outcome: 'ignored', reason: 'unknown-peer' }
-  if (response.rejectedIndex > state.log.lastIndex) return { outcome: 'refused', reason: 'beyond-log' }
-  progress.active = true
-  progress.rejected(response.rejectedIndex, state.log.lastNotAfter(response.hintIndex, response.hintTerm))
-  return HANDLED
-}
-
-function onHeartbeatResponse(
-  state: RaftState,
-  leadership: Leadership,
-  response: HeartbeatResponse,
-): StepResult {
-  const progress = leadership.progress.get(response.from)
-  if (progress === undefined) return { outcome: 'ignored', reason: 'unknown-peer' }
-  if (response.round > leadership.heartbeatRound) return { outcome: 'refused', reason: 'beyond-log' }
-  progress.active = true
-  progress.answeredHeartbeat(state.log.lastIndex, response.round)
-  confirmReads(state, leadership)
-  return HANDLED
 }

@@ -25,9 +25,7 @@ export function startPreVote(state: RaftState): void {
   for (const peer of otherVoters(state)) {
     state.messages.push({
       type: 'pre-vote-request',
-      from: state.self,
-      to: peer,
-      term: state.term,
+      ...state.envelopeTo(peer),
       lastIndex: state.log.lastIndex,
       lastTerm: state.log.lastTerm,
     })
@@ -48,9 +46,7 @@ function startElection(state: RaftState, isTransfer: boolean): void {
   for (const peer of otherVoters(state)) {
     state.messagesAfterPersist.push({
       type: 'vote-request',
-      from: state.self,
-      to: peer,
-      term: state.term,
+      ...state.envelopeTo(peer),
       lastIndex: state.log.lastIndex,
       lastTerm: state.log.lastTerm,
       isTransfer,
@@ -76,13 +72,7 @@ export function onTimeoutNow(state: RaftState, message: TimeoutNow): StepResult 
 /** The request's term is the current one: requests of older terms were answered before, and newer terms adopted. */
 export function onPreVoteRequest(state: RaftState, request: PreVoteRequest): StepResult {
   const granted = state.mayVote && state.log.isUpToDate(request.lastIndex, request.lastTerm)
-  state.messagesAfterPersist.push({
-    type: 'pre-vote-response',
-    from: state.self,
-    to: request.from,
-    term: state.term,
-    granted,
-  })
+  state.messagesAfterPersist.push({ type: 'pre-vote-response', ...state.envelopeTo(request.from), granted })
   return HANDLED
 }
 
@@ -102,9 +92,7 @@ export function onVoteRequest(state: RaftState, request: VoteRequest): StepResul
   }
   state.messagesAfterPersist.push({
     type: 'vote-response',
-    from: state.self,
-    to: request.from,
-    term: state.term,
+    ...state.envelopeTo(request.from),
     granted,
   })
   return HANDLED

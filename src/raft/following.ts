@@ -69,9 +69,7 @@ export function onHeartbeatRequest(state: RaftState, request: HeartbeatRequest):
   state.learnCommit(request.commitIndex)
   state.messagesAfterPersist.push({
     type: 'heartbeat-response',
-    from: state.self,
-    to: request.from,
-    term: state.term,
+    ...state.envelopeTo(request.from),
     round: request.round,
   })
   return HANDLED
@@ -140,9 +138,7 @@ function reject(state: RaftState, request: AppendRequest): StepResult {
   const hintIndex = state.log.lastNotAfter(request.prevIndex, request.prevTerm)
   state.messagesAfterPersist.push({
     type: 'append-rejected',
-    from: state.self,
-    to: request.from,
-    term: state.term,
+    ...state.envelopeTo(request.from),
     rejectedIndex: request.prevIndex,
     hintIndex,
     hintTerm: present(state.log.termAt(hintIndex), 'term of the hint'),

@@ -50,7 +50,7 @@ export function tickLeader(state: RaftState, leadership: Leadership): void {
   }
   for (const progress of leadership.progress.values())
     if (progress.awaitsCommitUpdate(state.log)) progress.tellCommit()
-  if (tickTransfer(leadership) === 'over') leadership.transfer = undefined
+  tickTransfer(leadership)
   leadership.heartbeatElapsed++
   leadership.learnerHeartbeatElapsed++
   if (leadership.heartbeatElapsed >= heartbeatInterval(state, leadership)) leadership.isHeartbeatDue = true

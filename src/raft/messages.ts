@@ -7,7 +7,7 @@ import type { LogIndex, PeerId, Term } from '../base/index.ts'
 import type { Entry } from './entry.ts'
 import type { Snapshot } from './snapshot.ts'
 
-interface Envelope {
+export interface Envelope {
   readonly from: PeerId
   readonly to: PeerId
   readonly term: Term

@@ -55,7 +55,7 @@ interface Inflight {
 export class Progress implements ProgressView {
   matchIndex: LogIndex = logIndex(0)
   nextIndex: LogIndex
-  mode: 'probe' | 'replicate' | 'snapshot' = 'probe'
+  mode: ProgressView['mode'] = 'probe'
   active: boolean
   /** The newest heartbeat round that the follower answered. */
   answeredRound = 0

@@ -1,6 +1,6 @@
 import type { LogIndex, PeerId, Term } from '../base/index.ts'
 
-interface NotLeader {
+export interface NotLeader {
   readonly accepted: false
   readonly reason: 'not-leader'
   /** The server to ask instead, as far as this one knows. */

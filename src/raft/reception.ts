@@ -52,7 +52,7 @@ function isReadable(configuration: Uint8Array): boolean {
  * a leader that was replaced, finds out ("reply false if term < currentTerm"). An answer is dropped.
  */
 export function answerStale(state: RaftState, message: RaftMessage): StepResult {
-  const reply = { from: state.self, to: message.from, term: state.term }
+  const reply = state.envelopeTo(message.from)
   const answers = state.messagesAfterPersist
   const rejection = (rejectedIndex: LogIndex): RaftMessage => ({
     type: 'append-rejected',

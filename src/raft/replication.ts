@@ -87,9 +87,7 @@ function sendHeartbeats(state: RaftState, leadership: Leadership): void {
     if (isLearner && !isForAll && progress.isCaughtUp(state.log)) continue
     state.messages.push({
       type: 'heartbeat-request',
-      from: state.self,
-      to: peer,
-      term: state.term,
+      ...state.envelopeTo(peer),
       commitIndex: logIndex(Math.min(progress.matchIndex, state.log.commitIndex)),
       round: leadership.heartbeatRound,
       pace,
@@ -106,9 +104,7 @@ function sendAppend(state: RaftState, peer: PeerId, progress: Progress): void {
     : []
   state.messages.push({
     type: 'append-request',
-    from: state.self,
-    to: peer,
-    term: state.term,
+    ...state.envelopeTo(peer),
     prevIndex,
     prevTerm: snapshot?.term ?? present(log.termAt(prevIndex), 'term before what is sent'),
     commitIndex: log.commitIndex,
@@ -132,9 +128,7 @@ export function sendSnapshot(
   const configuration = encodeConfiguration(state.configurations.at(index))
   state.messages.push({
     type: 'install-snapshot',
-    from: state.self,
-    to: peer,
-    term: state.term,
+    ...state.envelopeTo(peer),
     snapshot: { index, term, configuration, data },
   })
   progress.snapshotSent({ index, term })

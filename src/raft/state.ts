@@ -4,6 +4,7 @@
  * `election.ts` (campaigns and votes), `following.ts` (a follower's side of replication), `leading.ts` and its
  * neighbours (a leader's side).
  */
+
 import { assert, LIMITS, type LogIndex, type PeerId, present, type Random, type Term } from '../base/index.ts'
 import { allVoters, type Configuration, isSoleVoter } from './configuration.ts'
 import { decodeConfiguration } from './configuration-codec.ts'
@@ -11,7 +12,7 @@ import type { ConfigurationHistory } from './configuration-history.ts'
 import type { Entry, HardState } from './entry.ts'
 import type { Leadership } from './leadership.ts'
 import type { RaftLog } from './log.ts'
-import type { RaftMessage, StepResult } from './messages.ts'
+import type { Envelope, RaftMessage, StepResult } from './messages.ts'
 import type { RaftOptions } from './options.ts'
 import { isLogOutdated } from './outdated-log.ts'
 import type { ConfirmedRead, ReadId } from './proposal.ts'
@@ -198,6 +199,11 @@ export class RaftState {
     this.electionTimeout = Math.min(1 + 2 * Math.max(rivals.indexOf(this.self), 0), this.electionTimeout)
   }
 
+  /** The fields that every message from this server to `to` has. */
+  envelopeTo(to: PeerId): Envelope {
+    return { from: this.self, to, term: this.term }
+  }
+
   newReadId(): ReadId {
     this.lastReadId++
     return this.lastReadId
@@ -217,17 +223,13 @@ export class RaftState {
     this.role = { role: 'follower', leader }
   }
 
-  /** Called for each entry that was added to the log. A configuration takes effect at once. */
-  recordAppended(entry: Entry): void {
-    if (entry.kind === 'configuration')
-      this.configurations.append(entry.index, decodeConfiguration(entry.data))
-  }
-
   /** Replaces a follower's log by the leader's entries, from the first of them on. */
   replaceFrom(entries: readonly Entry[]): void {
     this.log.replaceFrom(entries)
     this.configurations.dropFrom(present(entries[0], 'first entry').index)
-    for (const entry of entries) this.recordAppended(entry)
+    // A configuration takes effect as soon as it is in the log.
+    for (const { index, kind, data } of entries)
+      if (kind === 'configuration') this.configurations.append(index, decodeConfiguration(data))
   }
 
   /** Replaces a follower's whole log by a snapshot, which is not durable yet. */

@@ -23,11 +23,12 @@ export function continueTransfer(state: RaftState, leadership: Leadership): void
   if (transfer === undefined || transfer.isAsked) return
   if (leadership.matchOf(transfer.to) < state.log.lastIndex) return
   transfer.isAsked = true
-  state.messages.push({ type: 'timeout-now', from: state.self, to: transfer.to, term: state.term })
+  state.messages.push({ type: 'timeout-now', ...state.envelopeTo(transfer.to) })
 }
 
-export function tickTransfer({ transfer }: Leadership): 'over' | 'goes-on' {
-  if (transfer === undefined) return 'goes-on'
-  transfer.ticksLeft--
-  return transfer.ticksLeft > 0 ? 'goes-on' : 'over'
+/** Abandons a transfer whose time is over. */
+export function tickTransfer(leadership: Leadership): void {
+  if (leadership.transfer === undefined) return
+  leadership.transfer.ticksLeft--
+  if (leadership.transfer.ticksLeft <= 0) leadership.transfer = undefined
 }

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { bootMs, CodedError, LIMITS, type PeerId, resourcesSchema, type UnixMs } from '../base/index.ts'
 import { attemptNameIn } from './attempt-name.ts'
-import type { Envelope, TaskMessage } from './messages.ts'
+import type { Envelope, TaskMessageOf } from './messages.ts'
 import type { OfferRecord } from './offer-record.ts'
 import { withSecretValues } from './secrets.ts'
 import { sharedFactsSchema } from './shared-facts.ts'
@@ -52,10 +52,7 @@ export function deadlineLeftMs(
 }
 
 /** The record of an attempt that was cancelled before its offer arrived: the offer was lost or is still on its way. */
-export function offerFromCancel(
-  cancel: Extract<TaskMessage, { type: 'remote_task_cancel' }>,
-  submitter: PeerId,
-): OfferRecord {
+export function offerFromCancel(cancel: TaskMessageOf<'remote_task_cancel'>, submitter: PeerId): OfferRecord {
   return {
     idempotencyKey: cancel.idempotency_key,
     taskId: cancel.task_id,

@@ -16,25 +16,22 @@ import {
 } from '../base/index.ts'
 import { leaseStartSchema } from './lease-start.ts'
 
+const count = z.number().int().nonnegative()
+const positive = z.number().int().positive()
 const key = z.string().min(1).max(LIMITS.idBytesMax)
 /** Absent for an attempt that began while the authority was out of reach. */
-const lease = z
-  .number()
-  .int()
-  .positive()
-  .transform((value) => value as LeaseId)
-  .optional()
+const lease = positive.transform((value) => value as LeaseId).optional()
 const attempt = {
   idempotency_key: key,
   exec_lease_id: lease,
   /** Additive: names a bound attempt that has no lease. */
-  attempt_serial: z.number().int().positive().optional(),
+  attempt_serial: positive.optional(),
 }
 
 const envelope = z.object({
   type: z.literal('remote_task_envelope'),
   ...attempt,
-  task_id: z.number().int().positive(),
+  task_id: positive,
   repository_id: z.string(),
   capability_requirements_json: z.string(),
   /** JSON text, as in the contract. This node writes `task_description` and the work into it. */
@@ -42,7 +39,7 @@ const envelope = z.object({
   populi_scope_id: z.string().optional(),
   submitted_unix_ms: z.number().int().optional(),
   /** Additive: the TTL that the worker renews the lease with. */
-  lease_ttl_ms: z.number().int().positive().optional(),
+  lease_ttl_ms: positive.optional(),
   /**
    * Additive: the start and initial TTL of the authority's lease. The submitter's lease counts from the same moment. A bound attempt must
    * start within this TTL, with or without a lease.
@@ -52,18 +49,18 @@ const envelope = z.object({
    * Additive: the TTL of the second lease that an attached task holds, which its submitter grants (ADR 0013). Absent
    * for a detached task and for an execution at the submitter itself.
    */
-  attached_ttl_ms: z.number().int().positive().optional(),
+  attached_ttl_ms: positive.optional(),
   /** Additive: the attempt is bound, so it needs no lease of the authority (`binding.ts`). */
   bound: z.literal(true).optional(),
   /** Additive: W3C Trace Context, `00-<32 hex>-<16 hex>-<2 hex>`; the command finds it in `TRACEPARENT`. */
   traceparent: z.string().max(LIMITS.idBytesMax).optional(),
   /** Additive: a time of the submitter's wall clock. The task does not begin after it, and is ended when it passes. */
-  deadline_unix_ms: z.number().int().positive().optional(),
+  deadline_unix_ms: positive.optional(),
   /**
    * Additive: the deadline relative to the time of sending. It takes precedence over `deadline_unix_ms`, because the wall clocks of two
    * machines can be hours apart.
    */
-  deadline_in_ms: z.number().int().nonnegative().optional(),
+  deadline_in_ms: count.optional(),
   /** Additive: the values of the secrets that the command in the payload names. */
   secrets: z.record(z.string(), z.string()).optional(),
 })
@@ -77,7 +74,6 @@ const ack = z.object({
   detail: z.string().nullable(),
 })
 
-const count = z.number().int().nonnegative()
 const filesProgress = { files: count, filesTotal: count, bytes: count, bytesTotal: count }
 export type FilesProgress = z.output<z.ZodObject<typeof filesProgress>>
 
@@ -85,20 +81,12 @@ export type FilesProgress = z.output<z.ZodObject<typeof filesProgress>>
  * The worker of an attached task renews the submitter's lease every third of `attached_ttl_ms`. The worker counts the TTL from when it
  * sent the answered request, the submitter from when it answered (ADR 0013).
  */
-const renew = z.object({
-  type: z.literal('remote_task_renew'),
-  ...attempt,
-  sequence: z.number().int().nonnegative(),
-})
+const renew = z.object({ type: z.literal('remote_task_renew'), ...attempt, sequence: count })
 
 /**
  * The answer to a renewal when the submitter still wants this attempt. Otherwise it answers with `remote_task_cancel`.
  */
-const renewed = z.object({
-  type: z.literal('remote_task_renewed'),
-  ...attempt,
-  sequence: z.number().int().nonnegative(),
-})
+const renewed = z.object({ type: z.literal('remote_task_renewed'), ...attempt, sequence: count })
 
 const started = z.object({
   type: z.literal('remote_task_started'),
@@ -123,7 +111,7 @@ const output = z.object({
    * The number of bytes that both streams together printed before this chunk. It shows which part of the output is a
    * repetition after a reconnect.
    */
-  offset: z.number().int().nonnegative(),
+  offset: count,
   chunk: bytesSchema,
 })
 
@@ -132,7 +120,7 @@ const input = z.object({
   type: z.literal('remote_task_input'),
   ...attempt,
   /** Bytes of input before this piece. */
-  offset: z.number().int().nonnegative(),
+  offset: count,
   chunk: bytesSchema,
   /** No more input follows. */
   end: z.boolean(),
@@ -150,11 +138,7 @@ const terminalSize = z.object({
 })
 
 /** The command has read this many bytes of its input in all. */
-const inputRead = z.object({
-  type: z.literal('remote_task_input_read'),
-  ...attempt,
-  bytes: z.number().int().positive(),
-})
+const inputRead = z.object({ type: z.literal('remote_task_input_read'), ...attempt, bytes: positive })
 
 /** Progress of an image pull on the worker. `line` is the container engine's latest output line. */
 const pullSchema = z.object({
@@ -173,11 +157,7 @@ const filesGoing = z.object({
 })
 
 /** Flow control: the submitter has forwarded this many output bytes in total. The worker may send one window beyond that. */
-const outputAck = z.object({
-  type: z.literal('remote_task_output_ack'),
-  ...attempt,
-  bytes: z.number().int().positive(),
-})
+const outputAck = z.object({ type: z.literal('remote_task_output_ack'), ...attempt, bytes: positive })
 
 /**
  * How an execution ended. Only `exited`, `timeout`, `cancelled` and `spawn-failed` say something about the task itself.
@@ -235,15 +215,15 @@ export const outcomeSchema = z.object({
   unproven: z.string().max(LIMITS.errorTextBytesMax).optional(),
   /** The return value of a function as JSON text; absent for commands. */
   valueJson: z.string().max(LIMITS.envelopeBytesMax).optional(),
-  outputBytes: z.number().int().nonnegative(),
+  outputBytes: count,
   /** Additive: how much of its standard input the command has read. */
-  inputBytes: z.number().int().positive().optional(),
+  inputBytes: positive.optional(),
   /** Additive: how long the execution ran, by the clock of the worker. */
   ranMs: count.optional(),
   /** Additive: what the command has used. A peak is missing when the command was too short to measure it. */
   usage: usageSchema.optional(),
   /** Additive: how long the worker slept or stood still shortly before this end. */
-  sleptMs: z.number().int().positive().optional(),
+  sleptMs: positive.optional(),
   /** Additive: what the command made or changed in the uploaded folder. The worker keeps it for the submitter. */
   files: z
     .object({
@@ -269,14 +249,14 @@ export type Outcome = z.output<typeof outcomeSchema>
 const result = z.object({
   type: z.literal('remote_task_result'),
   ...attempt,
-  task_id: z.number().int().positive(),
+  task_id: positive,
   success: z.boolean(),
   result: z.string().nullable(),
   error: z.string().nullable(),
   /** Additive. */
   outcome: outcomeSchema,
   /** How many processes the worker started for this attempt: 0 or 1. */
-  starts: z.number().int().nonnegative(),
+  starts: count,
   /** Additive: how long ago the execution ended, when the report is late. */
   ended_ago_ms: count.optional(),
 })
@@ -286,7 +266,7 @@ const resultAck = z.object({ type: z.literal('remote_task_result_ack'), ...attem
 const cancel = z.object({
   type: z.literal('remote_task_cancel'),
   ...attempt,
-  task_id: z.number().int().positive(),
+  task_id: positive,
   reason: z.string(),
   /** Additive: send INT first and allow a grace period. A later cancel without this field cuts the grace period short. */
   interrupt: z.literal(true).optional(),
@@ -312,6 +292,7 @@ const schemas = [
 ] as const
 const message = z.discriminatedUnion('type', schemas)
 export type TaskMessage = z.output<typeof message>
+export type TaskMessageOf<Type extends TaskMessage['type']> = Extract<TaskMessage, { type: Type }>
 export type Envelope = z.output<typeof envelope>
 
 export const TASK_MESSAGE_TYPES: ReadonlySet<string> = new Set(

@@ -11,12 +11,13 @@
  * The authority's lease says nothing about a bound attempt (`binding.ts`). If it is detached, only its worker can tell
  * that it is over.
  */
+
 import { type BootMs, bootMs, LIMITS, type NodeId, type PeerId, present, type Reason } from '../base/index.ts'
 import { attemptFields } from './attempt-name.ts'
 import type { Binding } from './binding.ts'
 import { archiveAttempt } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
-import type { TaskMessage } from './messages.ts'
+import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { buildAttemptStartNotice } from './new-beginning.ts'
 import { missingBefore, receiveOutput, recoverOutput } from './received-output.ts'
 import type { UnleasedAttemptTerms } from './submitter-events.ts'
@@ -160,14 +161,14 @@ export class NewestAttempt {
 
   /** Records that the attempt can never execute again. */
   markTerminated(): void {
-    if (this.mayExecute) this.set({ ...this.current, mayExecute: false })
+    if (this.mayExecute) this.change({ mayExecute: false })
   }
 
   /** @param agoMs how long ago the command started, if the worker reports it late. */
   started(agoMs?: number): void {
     if (this.current.started) return
     const notice = buildAttemptStartNotice(this.recorder.record, this.current.nodeId)
-    this.set({ ...this.current, started: true })
+    this.change({ started: true })
     if (notice !== undefined) this.printNotice(notice)
     this.recorder.update({ starts: this.recorder.record.starts + 1 })
     this.recorder.addRunState('start', agoMs)
@@ -209,7 +210,7 @@ export class NewestAttempt {
   }
 
   /** Answers a renewal. Only this core decides whether to answer, so the submitter's lease is extended here. */
-  renew(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
+  renew(message: TaskMessageOf<'remote_task_renew'>): void {
     this.beginSpan()
     this.send(renewedMessage(message))
   }
@@ -219,7 +220,7 @@ export class NewestAttempt {
   }
 
   /** Keeps renewing during the grace period after an interrupt. Otherwise a short lease would kill the command while it saves its work. */
-  renewWhileSaving(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
+  renewWhileSaving(message: TaskMessageOf<'remote_task_renew'>): void {
     const isInTime = this.savingEndsAt !== undefined && this.recorder.now.boot < this.savingEndsAt
     if (!isInTime || !isInInterruptGracePeriod(this.recorder.record) || !this.mayExecute) return
     this.renew(message)
@@ -232,7 +233,7 @@ export class NewestAttempt {
       this.recorder.do({ type: 'wake-at', at: this.spanEndsAt })
   }
 
-  receive(message: Extract<TaskMessage, { type: 'remote_task_output' }>): void {
+  receive(message: TaskMessageOf<'remote_task_output'>): void {
     const { attempt, missing, chunk } = receiveOutput(this.current, message)
     this.set(attempt)
     if (missing > 0) this.recorder.do({ type: 'output-missing', bytes: missing })
@@ -244,7 +245,7 @@ export class NewestAttempt {
   endOutput(outputBytes: number): void {
     const missing = missingBefore(this.current, outputBytes)
     if (missing === 0) return
-    this.set({ ...this.current, outputBytes })
+    this.change({ outputBytes })
     this.recorder.do({ type: 'output-missing', bytes: missing })
   }
 
@@ -298,7 +299,7 @@ export class NewestAttempt {
 
   /** Writes a notice before the attempt's first output. That shifts `outputBase`, so the journal must be written. */
   private printNotice(chunk: Uint8Array): void {
-    this.set({ ...this.current, outputBase: this.current.outputBase + chunk.length })
+    this.change({ outputBase: this.current.outputBase + chunk.length })
     this.recorder.mustWrite()
     this.recorder.do({ type: 'output', stream: 'stderr', chunk, acknowledgement: undefined })
   }

@@ -1,6 +1,7 @@
 /** The events that an attempt at its worker receives, and the effects that it asks for. */
+
 import type { LeaseId } from '../base/index.ts'
-import type { Outcome, TaskMessage } from './messages.ts'
+import type { Outcome, TaskMessage, TaskMessageOf } from './messages.ts'
 import type { RunChange } from './run-states.ts'
 import type { StopCause } from './stop-causes.ts'
 
@@ -24,7 +25,7 @@ export type WorkerEvent =
   /** This node was restarted. `quiet`: all processes of the attempt are proven to have terminated. */
   | ({ readonly type: 'recovered' } & Pick<Outcome, 'quiet' | 'outputBytes' | 'files'>)
 
-export type TaskResultMessage = Extract<TaskMessage, { type: 'remote_task_result' }>
+export type TaskResultMessage = TaskMessageOf<'remote_task_result'>
 
 export type WorkerEffect =
   | { readonly type: 'journal' }

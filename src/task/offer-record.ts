@@ -53,9 +53,8 @@ const recordSchema = z.object({
   mayBeLeft: z.boolean().optional(),
 })
 
-type Loose = z.output<typeof recordSchema>
 /** The worker's record of one attempt. Once the submitter has acknowledged the result, only a tombstone remains. */
-export type OfferRecord = { readonly [Key in keyof Loose]: Loose[Key] }
+export type OfferRecord = Readonly<z.output<typeof recordSchema>>
 
 /** A restart ends the attempt, so the journal needs no values of secrets. */
 export const encodeOfferRecord = (record: OfferRecord): Uint8Array =>

@@ -71,64 +71,48 @@ export class OfferedTask {
   handle(event: WorkerEvent, now: UnixMs): readonly WorkerEffect[] {
     this.effects = []
     this.now = now
+    this.dispatch(event)
+    return this.effects
+  }
+
+  private dispatch(event: WorkerEvent): void {
     switch (event.type) {
       case 'offered':
-        this.onOffered()
-        break
+        return this.onOffered()
       case 'started':
-        this.onStarted(event.pid)
-        break
+        return this.onStarted(event.pid)
       case 'bound':
-        this.onBound()
-        break
+        return this.onBound()
       case 'unrenewed':
         if (this.current.state === 'running') this.sayStarted({ unrenewed: true })
-        break
+        return
       case 'stop':
-        this.onStop(event.cause)
-        break
+        return this.onStop(event.cause)
       case 'interrupt':
-        this.onInterrupt()
-        break
+        return this.onInterrupt()
       case 'ended':
-        this.onEnded(event.outcome)
-        break
+        return this.onEnded(event.outcome)
       case 'acknowledged':
-        this.onAcknowledged()
-        break
+        return this.onAcknowledged()
       case 'kept-long-enough':
-        this.releaseKept()
-        break
+        return this.releaseKept()
       case 'submitter-connected':
-        this.repeat()
-        break
+        return this.repeat()
       case 'recovered':
-        this.onRecovered(event)
-        break
+        return this.onRecovered(event)
       default:
-        unreachable(event)
+        return unreachable(event)
     }
-    return this.effects
   }
 
   /** Handles the first offer, and a repetition of it because the answer was lost. */
   private onOffered(): void {
-    switch (this.current.state) {
-      case 'new':
-        this.become('starting', isJournalledFirst(this.current) ? 'journal' : 'note')
-        this.effects.push({ type: 'execute' })
-        return
-      case 'starting':
-      case 'running':
-      case 'ending':
-        return this.sayStarted()
-      case 'ended':
-        return this.report()
-      case 'finished':
-        return
-      default:
-        return unreachable(this.current.state)
-    }
+    const { state } = this.current
+    if (state === 'ended') this.report()
+    else if (state === 'new') {
+      this.become('starting', isJournalledFirst(this.current) ? 'journal' : 'note')
+      this.effects.push({ type: 'execute' })
+    } else if (state !== 'finished') this.sayStarted()
   }
 
   private onStarted(pid: number): void {
@@ -149,19 +133,9 @@ export class OfferedTask {
 
   /** A submitter that was restarted or gave the attempt up answers `started` with a cancel. */
   private repeat(): void {
-    switch (this.current.state) {
-      case 'running':
-      case 'ending':
-        return this.sayStarted()
-      case 'ended':
-        return this.report()
-      case 'new':
-      case 'starting':
-      case 'finished':
-        return
-      default:
-        return unreachable(this.current.state)
-    }
+    const { state } = this.current
+    if (state === 'running' || state === 'ending') this.sayStarted()
+    else if (state === 'ended') this.report()
   }
 
   /** The submitter repeats its interrupt, and a duplicate must not cut the grace period short. */

@@ -4,7 +4,7 @@
  * could not keep all output, the piece may also begin after the end of the log; the bytes in between are lost for good
  * and count as printed.
  */
-import type { TaskMessage } from './messages.ts'
+import type { TaskMessageOf } from './messages.ts'
 import type { Attempt } from './task-record.ts'
 
 interface Received {
@@ -17,7 +17,7 @@ interface Received {
 
 export function receiveOutput(
   attempt: Attempt,
-  { offset, chunk }: Extract<TaskMessage, { type: 'remote_task_output' }>,
+  { offset, chunk }: TaskMessageOf<'remote_task_output'>,
 ): Received {
   const known = Math.min(chunk.length, Math.max(0, attempt.outputBytes - offset))
   const outputBytes = Math.max(attempt.outputBytes, offset + chunk.length)

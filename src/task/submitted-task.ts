@@ -33,7 +33,7 @@ import { BoundAttempt } from './bound-attempt.ts'
 import { archiveAttempt, recordEarlierFiles, takeLateMessage } from './earlier-attempts.ts'
 import { FallbackWait } from './fallback-wait.ts'
 import { endsHold } from './holds.ts'
-import type { TaskMessage } from './messages.ts'
+import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { NewestAttempt, needsNewPlacement, type SubmitterNodeInfo } from './newest-attempt.ts'
 import type { Shortage, SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
 import { isArrayRunning, onArrayEvent } from './task-array.ts'
@@ -54,8 +54,8 @@ const PASSING_REFUSALS: ReadonlySet<string> = new Set<Reason>([
 ])
 
 type EventOf<Type extends SubmitterEvent['type']> = Extract<SubmitterEvent, { type: Type }>
-type PlacedEvent = EventOf<'placed'>
-type TaskFilesMessage = Extract<TaskMessage, { type: 'remote_task_files' }>
+type PlaceOptions = { detail?: string; patient?: boolean; short?: Shortage }
+type TaskFilesMessage = TaskMessageOf<'remote_task_files'>
 
 const hasMembers = (record: TaskRecord): boolean => isArrayRunning(record) || isInRound(record)
 
@@ -180,22 +180,14 @@ export class SubmittedTask {
     else this.onPlaced({ type: 'placed', ...machine, reason: 'requested_node' })
   }
 
-  private place({
-    detail,
-    patient = false,
-    short,
-  }: {
-    detail?: string
-    patient?: boolean
-    short?: Shortage
-  }): void {
+  private place({ detail, patient = false, short }: PlaceOptions): void {
     if (isGroupRankWork(this.record.work)) return this.recorder.cancelled(detail)
     archiveAttempt(this.recorder)
     this.recorder.enter('placing', { detail })
     this.recorder.do({ type: 'place', exclude: this.record.refusedBy, patient, ...(short && { short }) })
   }
 
-  private onPlaced({ peer, nodeId, reason, detail, group }: PlacedEvent): void {
+  private onPlaced({ peer, nodeId, reason, detail, group }: EventOf<'placed'>): void {
     const { state } = this.record
     if ((state !== 'placing' && state !== 'queued') || this.recorder.endsAtDeadline()) return
     if (group !== undefined) return beginRound(this.recorder, group, reason)
@@ -410,7 +402,7 @@ export class SubmittedTask {
     this.fallback.begin(reason, why)
   }
 
-  private onStarted(message: Extract<TaskMessage, { type: 'remote_task_started' }>): void {
+  private onStarted(message: TaskMessageOf<'remote_task_started'>): void {
     this.attempt.started(message.started_ago_ms)
     if (message.unrenewed === true) this.bound.notRenewed()
     if (message.bound === true) {
@@ -430,7 +422,7 @@ export class SubmittedTask {
     this.recorder.do({ type: 'files-going', progress: { files, filesTotal, bytes, bytesTotal } })
   }
 
-  private onRenew(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
+  private onRenew(message: TaskMessageOf<'remote_task_renew'>): void {
     this.attempt.renewWhileSaving(message)
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
     this.fallback.resume(this.attempt.current.started ? 'running' : 'offered')

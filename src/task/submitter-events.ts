@@ -5,7 +5,7 @@ import type { AttemptName } from './attempt-name.ts'
 import type { BindCause, Binding } from './binding.ts'
 import type { GroupRendezvous } from './group-messages.ts'
 import type { GrantedLease, LeaseTerms } from './lease-start.ts'
-import type { FilesProgress, ImagePullProgress, TaskMessage, Usage } from './messages.ts'
+import type { FilesProgress, ImagePullProgress, TaskMessage, TaskMessageOf, Usage } from './messages.ts'
 import type { Attempt, DownloadState, EarlierAttempt, TaskChange, TaskRecord } from './task-record.ts'
 
 /** The time of an event, by the wall clock for the history and by the boot clock for the span of a lease. */
@@ -167,7 +167,7 @@ export type OrderedEffect =
   | {
       readonly type: 'late-output'
       readonly of: EarlierAttempt
-      readonly message: Extract<TaskMessage, { type: 'remote_task_output' }>
+      readonly message: TaskMessageOf<'remote_task_output'>
     }
   /** This many bytes of output before the next piece are lost. */
   | { readonly type: 'output-missing'; readonly bytes: number }

@@ -1,6 +1,6 @@
 import type { UnixMs } from '../base/index.ts'
 import { type AttemptName, attemptFields, copyAttemptFields } from './attempt-name.ts'
-import type { TaskMessage } from './messages.ts'
+import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { withoutSecretSources } from './secrets.ts'
 import { sharedFactsOf } from './shared-facts.ts'
 import { type Attempt, isInInterruptGracePeriod, type TaskRecord } from './task-record.ts'
@@ -59,7 +59,7 @@ export function cancelMessage(
   }
 }
 
-export function renewedMessage(renew: Extract<TaskMessage, { type: 'remote_task_renew' }>): TaskMessage {
+export function renewedMessage(renew: TaskMessageOf<'remote_task_renew'>): TaskMessage {
   return { type: 'remote_task_renewed', ...copyAttemptFields(renew), sequence: renew.sequence }
 }
 

@@ -3,15 +3,16 @@ import { LIMITS, type NodeId } from '../base/index.ts'
 import type { DownloadState, TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
-export function recordFolder(
-  recorder: TaskRecorder,
-  change: Partial<NonNullable<TaskRecord['folder']>>,
-): void {
+type Folder = NonNullable<TaskRecord['folder']>
+
+export function recordFolder(recorder: TaskRecorder, change: Partial<Folder>): void {
   const { folder } = recorder.record
   if (folder === undefined) return
   recorder.update({ folder: { ...folder, ...change } })
   recorder.mustWrite()
 }
+
+const union = (one: readonly string[], other: readonly string[]): string[] => [...new Set([...one, ...other])]
 
 /** Combines the download states of two group ranks or array members. */
 export function sumDownloads(one: DownloadState, other: DownloadState): DownloadState {
@@ -19,24 +20,19 @@ export function sumDownloads(one: DownloadState, other: DownloadState): Download
   const more =
     (one.moreBeside ?? 0) + (other.moreBeside ?? 0) + Math.max(0, beside.length - LIMITS.namedPathsMax)
   const refused = [...(one.refused ?? []), ...(other.refused ?? [])].slice(0, LIMITS.namedPathsMax)
-  const merged = [...new Set([...(one.merged ?? []), ...(other.merged ?? [])])].slice(
-    0,
-    LIMITS.placedNamesMax,
-  )
+  const merged = union(one.merged ?? [], other.merged ?? []).slice(0, LIMITS.placedNamesMax)
   return {
     ...other,
     ...(merged.length > 0 && { merged }),
     files: one.files + other.files - other.names.filter((name) => one.names.includes(name)).length,
     bytes: one.bytes + other.bytes,
-    names: [...new Set([...one.names, ...other.names])].slice(0, LIMITS.placedNamesMax),
+    names: union(one.names, other.names).slice(0, LIMITS.placedNamesMax),
     beside: beside.slice(0, LIMITS.namedPathsMax),
-    stayed: [...new Set([...one.stayed, ...other.stayed])].slice(0, LIMITS.namedPathsMax),
+    stayed: union(one.stayed, other.stayed).slice(0, LIMITS.namedPathsMax),
     ...(more > 0 && { moreBeside: more }),
     ...(refused.length > 0 && { refused }),
   }
 }
-
-type Folder = NonNullable<TaskRecord['folder']>
 
 /** Merges a member's download state into its array's folder state. @param before the member's previous download state. */
 export function addMemberDownload(

@@ -31,7 +31,8 @@ export function isFinal(state: TaskState): boolean {
 const branded = <Id extends string>() => z.string().transform((value) => value as Id)
 const leaseId = z.number().transform((value) => value as LeaseId)
 const unixMs = z.number().transform((value) => value as UnixMs)
-const reason = z.string().transform((value) => value as Reason)
+const rangeSchema = z.tuple([z.number(), z.number()]).readonly()
+const reason = branded<Reason>()
 
 const attemptSchema = z.object({
   peer: branded<PeerId>(),
@@ -55,10 +56,7 @@ const attemptSchema = z.object({
   mayExecute: z.boolean().default(true),
   /** The task and its worker allow binding (`binding.ts`). */
   canBind: z.boolean().optional(),
-  bound: z
-    .string()
-    .transform((value) => value as BindCause)
-    .optional(),
+  bound: branded<BindCause>().optional(),
   /** Set while the worker of a bound attempt is out of reach. */
   awaySinceUnixMs: unixMs.optional(),
   /** An admin has revoked its lease. */
@@ -133,10 +131,7 @@ const folderSchema = z.object({
   also: z.array(z.string()).readonly().optional(),
   keep: z.array(z.string()).readonly().optional(),
   /** Id ranges of the task's direct and indirect dependencies. Their result files are uploaded regardless of size. */
-  after: z
-    .array(z.tuple([z.number(), z.number()]).readonly())
-    .readonly()
-    .optional(),
+  after: z.array(rangeSchema).readonly().optional(),
   /** The commit with which the folder was uploaded. */
   git: z.object({ commit: z.string(), isDirty: z.boolean() }).optional(),
   /** The newest checkpoint that this node has fetched. `home` is set once its files are written into the folder. */
@@ -158,8 +153,6 @@ const folderSchema = z.object({
   /** Absent until the results have been asked for. */
   home: downloadStateSchema.optional(),
 })
-
-const rangeSchema = z.tuple([z.number(), z.number()]).readonly()
 
 /** The immutable part of an array. A long list is journalled separately from the task record (`array-list.ts`). */
 export const arrayListSchema = z.object({
@@ -299,13 +292,11 @@ const recordSchema = z.object({
   refusedResults: z.number(),
 })
 
-type Loose = z.output<typeof recordSchema>
 /** Everything that the submitter knows of a task and keeps in its journal. */
-export type TaskRecord = { readonly [Key in keyof Loose]: Loose[Key] }
+export type TaskRecord = Readonly<z.output<typeof recordSchema>>
 /** One lease for one worker. */
-export type Attempt = {
-  readonly [Key in keyof z.output<typeof attemptSchema>]: z.output<typeof attemptSchema>[Key]
-}
+export type Attempt = Readonly<z.output<typeof attemptSchema>>
+
 /** @param outputBase where the log of the task ends. */
 export function newAttempt(peer: PeerId, nodeId: NodeId, outputBase: number): Attempt {
   return {

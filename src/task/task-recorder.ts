@@ -74,7 +74,7 @@ export class TaskRecorder {
   enter(state: TaskState, why: TaskChangeReason): void {
     const change = this.inHistory(state, why)
     this.said.clear()
-    this.current = { ...this.current, state, reason: why.reason ?? this.current.reason }
+    this.update({ state, reason: why.reason ?? this.current.reason })
     if (state !== 'leasing' && state !== 'running') this.mustBeWritten = true
     this.effects.push({ type: 'changed', change })
   }
@@ -94,7 +94,7 @@ export class TaskRecorder {
   /** @param agoMs for a change that the worker reports late. */
   addRunState(state: RunState, agoMs = 0): void {
     const { runs } = this.current
-    this.current = { ...this.current, runs: [...runs, { state, atUnixMs: this.timeAgo(agoMs) }] }
+    this.update({ runs: [...runs, { state, atUnixMs: this.timeAgo(agoMs) }] })
   }
 
   private timeAgo(agoMs: number): UnixMs {
@@ -151,11 +151,8 @@ export class TaskRecorder {
       reason: reason ?? this.current.reason,
       detail,
     }
-    const [first, second] = history
-    const isFull = history.length >= LIMITS.taskHistoryMax
-    const kept =
-      isFull && first !== undefined && second !== undefined ? [first, ...history.slice(2)] : history
-    this.current = { ...this.current, history: [...kept, change] }
+    const kept = history.length >= LIMITS.taskHistoryMax ? history.toSpliced(1, 1) : history
+    this.update({ history: [...kept, change] })
     return change
   }
 }

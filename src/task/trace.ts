@@ -11,7 +11,7 @@ const SPAN_ID_WORDS = 2
 
 /** Returns `undefined` when the text is no valid traceparent, so there is no trace to continue. */
 export function traceIdOf(traceparent: string | undefined): string | undefined {
-  return traceparent === undefined ? undefined : TRACEPARENT.exec(traceparent)?.[1]
+  return traceContextOf(traceparent)?.traceId
 }
 
 /** Starts a new trace. It is always sampled, because tasks are few. */
