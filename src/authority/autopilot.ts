@@ -81,7 +81,7 @@ class Planner {
     const wanted = this.wantedVoters()
     const learners = this.wantedLearners(wanted)
     const isSame = sameMembers(peersOf(wanted), view.voters) && sameMembers(learners, view.learners)
-    if (isSame) return this.nothing()
+    if (isSame) return this.noChange()
     if (!this.canCommit(wanted)) {
       return { type: 'none', truth, waitingFor: 'more than half of the voters to be connected and caught up' }
     }
@@ -91,7 +91,8 @@ class Planner {
   private wantedVoters(): readonly Member[] {
     const voters = this.members.filter(({ isVoter }) => isVoter)
     const ranked = this.candidates().sort(
-      (left, right) => Number(this.givesWay(left)) - Number(this.givesWay(right)) || bySeat(left, right),
+      (left, right) =>
+        Number(this.yieldsToDesktops(left)) - Number(this.yieldsToDesktops(right)) || byVoteRank(left, right),
     )
     const seats = this.seatsFor(ranked)
     const seatsNow = oddVoterCount(voters.length)
@@ -101,9 +102,9 @@ class Planner {
     // is `never`.
     const leaving = voters
       .filter((member) => !ranked.includes(member))
-      .sort((left, right) => Number(right.isConnected) - Number(left.isConnected) || bySeat(left, right))
+      .sort((left, right) => Number(right.isConnected) - Number(left.isConnected) || byVoteRank(left, right))
     // If a laptop replaced an absent desktop here, the next plan would shrink the group without waiting for that desktop.
-    const staying = ranked.filter((member) => member.isVoter || !this.givesWay(member))
+    const staying = ranked.filter((member) => member.isVoter || !this.yieldsToDesktops(member))
     return [...staying, ...leaving].slice(0, seatsNow)
   }
 
@@ -118,7 +119,7 @@ class Planner {
     return this.areLaptopsLast ? seatsWithLaptopsLast(members) : oddVoterCount(members.length)
   }
 
-  private givesWay(member: Member): boolean {
+  private yieldsToDesktops(member: Member): boolean {
     return this.areLaptopsLast && isLaptop(member)
   }
 
@@ -153,7 +154,7 @@ class Planner {
         (member) =>
           member.isConnected ||
           policyOf(member) === 'never' ||
-          (this.givesWay(member) && this.seatsFor([...this.candidates(), member]) === best.length) ||
+          (this.yieldsToDesktops(member) && this.seatsFor([...this.candidates(), member]) === best.length) ||
           this.isAway(member, this.options.shrinkDelayMs),
       )
     )
@@ -174,7 +175,7 @@ class Planner {
     )
     return peersOf(
       candidates
-        .sort((left, right) => rank(left) - rank(right) || bySeat(left, right))
+        .sort((left, right) => rank(left) - rank(right) || byVoteRank(left, right))
         .slice(0, LIMITS.raftLearnersMax),
     )
   }
@@ -226,13 +227,13 @@ class Planner {
   private whyDemoted(member: Member): string {
     if (!member.isAdmitted) return 'does not belong to the authority any more'
     if (policyOf(member) === 'never') return 'may not vote according to its settings'
-    if (this.givesWay(member) && member.isConnected) return 'has a battery, so it may sleep'
+    if (this.yieldsToDesktops(member) && member.isConnected) return 'has a battery, so it may sleep'
     if (member.isConnected)
       return member.isFar ? 'is farther away than others' : 'is replaced by a better voter'
     return `has been unreachable for ${Math.round((this.now - member.connectionSince) / 1000)} s`
   }
 
-  private nothing(): VoterPlan {
+  private noChange(): VoterPlan {
     const { truth } = this
     const waits = this.members.flatMap((member) => this.waitOf(member) ?? [])
     return waits.length === 0
@@ -292,9 +293,9 @@ const isHealthy = ({ isSelf, isConnected, caughtUpSince }: Member): boolean =>
   isSelf || (isConnected && caughtUpSince !== undefined)
 
 /** Sorts the best candidates for a vote first. This is a total order, so that every leader makes the same choice. */
-function bySeat(left: Member, right: Member): number {
+function byVoteRank(left: Member, right: Member): number {
   return (
-    claimOf(left) - claimOf(right) ||
+    voteRankOf(left) - voteRankOf(right) ||
     compare(trustedSince(left), trustedSince(right)) ||
     compare(left.peer, right.peer)
   )
@@ -304,7 +305,7 @@ function bySeat(left: Member, right: Member): number {
  * `always` comes first and `never` last. Within `auto`, near machines come first, because every commit takes a round
  * trip to a majority. Then come present voters, then the leader, then connected machines.
  */
-function claimOf(member: Member): number {
+function voteRankOf(member: Member): number {
   const policy = { always: 0, auto: member.isFar ? 16 : 8, never: 24 }[policyOf(member)]
   const place = member.isSelf ? 0 : member.isConnected ? 1 : 2
   return policy + (member.isVoter ? 0 : 4) + place

@@ -19,10 +19,10 @@ const NOT_FOR_PUBLIC: ReadonlySet<string | undefined> = new Set([
  * @param owner the owner of the node that signed the message, if known.
  */
 export function mayHandleMessage(message: MailMessage, claimer: Fields, owner: string | undefined): boolean {
-  const visibility = word(claimer['visibility']) ?? 'private'
-  const privacyClass = word(message.privacyClass)
+  const visibility = normalizeText(claimer['visibility']) ?? 'private'
+  const privacyClass = normalizeText(message.privacyClass)
   if (visibility === 'public' && NOT_FOR_PUBLIC.has(privacyClass)) return false
-  if (privacyClass === 'trusted_only') return word(claimer['trust_tier']) !== 'new'
+  if (privacyClass === 'trusted_only') return normalizeText(claimer['trust_tier']) !== 'new'
   if (privacyClass !== 'public') return true
   if (visibility === 'private') return false
   const policy = claimer['donation_policy']
@@ -41,7 +41,7 @@ function isDonatedTo(message: MailMessage, policy: Fields, owner: string | undef
 
 /** Drops underscores because the legacy server compared against its internal kind names, where `text_infer` is `textinfer`. */
 function isSlotFor(slot: unknown, taskKind: string): boolean {
-  const kind = isFields(slot) ? word(slot['task_kind']) : undefined
+  const kind = isFields(slot) ? normalizeText(slot['task_kind']) : undefined
   return kind?.replaceAll('_', '') === taskKind.toLowerCase()
 }
 
@@ -51,7 +51,7 @@ const isFields = (value: unknown): value is Fields =>
 const list = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
 
 /** Blank text counts as absent. */
-function word(value: unknown): string | undefined {
+function normalizeText(value: unknown): string | undefined {
   const text = typeof value === 'string' ? value.trim().toLowerCase() : ''
   return text === '' ? undefined : text
 }

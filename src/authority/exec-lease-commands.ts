@@ -16,7 +16,7 @@ export function grantToClient(context: ApplyContext, command: CommandOf<'exec.gr
   const holder = tables.peerOf(claimer)
   if (holder === undefined) return refused('claimer.unknown', { claimer })
   const current = tables.leaseOf(scopeKey)
-  if (isOf(current, claimer)) return prolong(context, { ...current, ttlMs })
+  if (isHeldByClient(current, claimer)) return prolong(context, { ...current, ttlMs })
   if (current?.revocation !== undefined) return refuseCoolingKey(current)
   if (current !== undefined) return taken(current, proposal.atUnixMs)
   if (tables.leases.size >= LIMITS.leasesMax)
@@ -57,7 +57,9 @@ function heldBy(
   if (tables.peerOf(claimer) === undefined) return refused('claimer.unknown', { claimer })
   const lease = tables.leases.get(leaseId)
   if (lease === undefined) return refused('lease.unknown', { leaseId })
-  return isOf(lease, claimer) ? lease : refused('lease.not_holder', { leaseId, holder: nameOf(lease) })
+  return isHeldByClient(lease, claimer)
+    ? lease
+    : refused('lease.not_holder', { leaseId, holder: nameOf(lease) })
 }
 
 function prolong({ tables, proposal, events }: ApplyContext, lease: ClientLease): Answer {
@@ -80,7 +82,7 @@ function taken(lease: Lease, now: UnixMs): Answer {
 }
 
 /** Matches only leases of legacy clients: a client may not change the lease of a mesh machine that has the same name. */
-const isOf = (lease: Lease | undefined, claimer: string): lease is ClientLease =>
+const isHeldByClient = (lease: Lease | undefined, claimer: string): lease is ClientLease =>
   lease?.client?.nodeId === claimer
 
 const nameOf = ({ client, holder }: Lease): string => client?.nodeId ?? holder

@@ -3,7 +3,7 @@
  * oldest message; readers need the newest messages of all. Ids only rise, so each list is sorted without further work,
  * and an id in it is found by binary search.
  */
-interface Shelf {
+interface PriorityBucket {
   readonly priority: number
   /** In ascending order. */
   readonly ids: number[]
@@ -11,37 +11,37 @@ interface Shelf {
 
 export class Inbox {
   /** The highest priority first. */
-  private readonly shelves: Shelf[] = []
+  private readonly buckets: PriorityBucket[] = []
 
   get isEmpty(): boolean {
-    return this.shelves.length === 0
+    return this.buckets.length === 0
   }
 
   /** @param id higher than every earlier one. */
   add(id: number, priority: number): void {
-    const at = this.shelves.findIndex((shelf) => shelf.priority <= priority)
-    const shelf = this.shelves[at]
-    if (shelf?.priority === priority) shelf.ids.push(id)
-    else this.shelves.splice(at === -1 ? this.shelves.length : at, 0, { priority, ids: [id] })
+    const at = this.buckets.findIndex((bucket) => bucket.priority <= priority)
+    const bucket = this.buckets[at]
+    if (bucket?.priority === priority) bucket.ids.push(id)
+    else this.buckets.splice(at === -1 ? this.buckets.length : at, 0, { priority, ids: [id] })
   }
 
   remove(id: number, priority: number): void {
-    const at = this.shelves.findIndex((shelf) => shelf.priority === priority)
-    const ids = this.shelves[at]?.ids ?? []
+    const at = this.buckets.findIndex((bucket) => bucket.priority === priority)
+    const ids = this.buckets[at]?.ids ?? []
     const place = countBelow(ids, id)
     if (ids[place] !== id) return
     ids.splice(place, 1)
-    if (ids.length === 0) this.shelves.splice(at, 1)
+    if (ids.length === 0) this.buckets.splice(at, 1)
   }
 
   /** In the order in which the messages should be handled. */
   *inOrder(): Generator<number, void> {
-    for (const { ids } of this.shelves) yield* ids
+    for (const { ids } of this.buckets) yield* ids
   }
 
   /** At most `countMax` ids below `beforeId`, the newest first. */
   newest(beforeId: number, countMax: number): readonly number[] {
-    return this.shelves
+    return this.buckets
       .flatMap(({ ids }) => {
         const end = countBelow(ids, beforeId)
         return ids.slice(Math.max(0, end - countMax), end)

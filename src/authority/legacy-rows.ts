@@ -64,14 +64,25 @@ export interface HandledMessage {
   readonly content?: undefined
 }
 
-const word = z
+const optionalText = z
   .string()
   .nullable()
   .transform((value) => value ?? undefined)
 
 const packedMessage = z.union([
   z
-    .tuple([VERSION, positive, z.string(), count, unixMs, word, word, word, word, bytesSchema])
+    .tuple([
+      VERSION,
+      positive,
+      z.string(),
+      count,
+      unixMs,
+      optionalText,
+      optionalText,
+      optionalText,
+      optionalText,
+      bytesSchema,
+    ])
     .transform(([, id, receiver, priority, createdUnixMs, ...rest]): MailMessage => {
       const [dedupeKey, privacyClass, taskKind, senderNodeId, content] = rest
       return {
@@ -124,11 +135,11 @@ export const claimFormat: RowFormat<Claim> = {
 }
 
 /** The highest message id imported from a former hub's mailbox, keyed by hub name. */
-const packedTaken = z.tuple([VERSION, positive]).transform(([, id]) => id)
+const packedImportedId = z.tuple([VERSION, positive]).transform(([, id]) => id)
 
 export const lastImportedIdFormat: RowFormat<number> = {
   encode: (id) => encode([1, id]),
-  decode: (value) => decode(packedTaken, value, 'record of a former hub'),
+  decode: (value) => decode(packedImportedId, value, 'record of a former hub'),
 }
 
 /** The counters of the mailbox, in a single row. */
@@ -140,13 +151,13 @@ export interface MailboxCounters {
   readonly wallUnixMs: UnixMs
 }
 
-const packedMarks = z
+const packedCounters = z
   .tuple([VERSION, positive, count, unixMs])
   .transform(([, nextId, timeMs, wallUnixMs]): MailboxCounters => ({ nextId, timeMs, wallUnixMs }))
 
 export const mailboxCountersFormat: RowFormat<MailboxCounters> = {
   encode: ({ nextId, timeMs, wallUnixMs }) => encode([1, nextId, timeMs, wallUnixMs]),
-  decode: (value) => decode(packedMarks, value, 'marks of the mailbox'),
+  decode: (value) => decode(packedCounters, value, 'marks of the mailbox'),
 }
 
 /** The time until which a consumed single-use key must be remembered. */

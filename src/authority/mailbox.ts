@@ -24,17 +24,17 @@ import {
 } from './legacy-rows.ts'
 import { Table } from './table.ts'
 
-const MARKS = 'marks'
+const COUNTERS_KEY = 'marks'
 /** The size of a message beyond its content, in memory and in the store. Rounded up. */
 const MESSAGE_OVERHEAD_BYTES = 512
 
 export class Mailbox {
   private readonly messages = new Table<MailMessage | HandledMessage>('mail', messageFormat)
   private readonly claims = new Table<Claim>('claim', claimFormat)
-  private readonly marksTable = new Table<MailboxCounters>('mailbox', mailboxCountersFormat)
+  private readonly countersTable = new Table<MailboxCounters>('mailbox', mailboxCountersFormat)
   /** The highest message id imported from each former hub, keyed by hub name. */
   readonly taken = new Table<number>('hub', lastImportedIdFormat)
-  readonly tables = [this.messages, this.claims, this.marksTable, this.taken] as const
+  readonly tables = [this.messages, this.claims, this.countersTable, this.taken] as const
 
   /** Derived: by receiver. */
   private readonly inboxes = new Map<string, Inbox>()
@@ -43,13 +43,13 @@ export class Mailbox {
   /** Derived: the size of all messages that are not acknowledged. */
   private bytes = 0
 
-  private get marks(): MailboxCounters {
-    return this.marksTable.get(MARKS) ?? { nextId: 1, timeMs: 0, wallUnixMs: unixMs(0) }
+  private get counters(): MailboxCounters {
+    return this.countersTable.get(COUNTERS_KEY) ?? { nextId: 1, timeMs: 0, wallUnixMs: unixMs(0) }
   }
 
   /** The id of the oldest row. */
   private get firstId(): number {
-    return this.marks.nextId - this.messages.size
+    return this.counters.nextId - this.messages.size
   }
 
   /** The message, if it is not acknowledged. */
@@ -73,9 +73,9 @@ export class Mailbox {
   }
 
   add(message: Omit<MailMessage, 'id'>): number {
-    const { marks } = this
-    const id = marks.nextId
-    this.marksTable.put(MARKS, { ...marks, nextId: id + 1 })
+    const { counters } = this
+    const id = counters.nextId
+    this.countersTable.put(COUNTERS_KEY, { ...counters, nextId: id + 1 })
     const row = { ...message, id }
     this.messages.put(id, row)
     this.index(row)
@@ -106,16 +106,16 @@ export class Mailbox {
 
   /** Advances the mailbox clock to the wall time of a log entry. */
   advanceTime(wallUnixMs: UnixMs): void {
-    const { marks } = this
-    if (wallUnixMs !== marks.wallUnixMs)
-      this.marksTable.put(MARKS, { ...marks, timeMs: this.timeAt(wallUnixMs), wallUnixMs })
+    const { counters } = this
+    if (wallUnixMs !== counters.wallUnixMs)
+      this.countersTable.put(COUNTERS_KEY, { ...counters, timeMs: this.timeAt(wallUnixMs), wallUnixMs })
   }
 
   /** The agent that handles the message, while its claim lasts. */
   claimOf(id: number, now: UnixMs): { readonly nodeId: string; readonly untilUnixMs: UnixMs } | undefined {
     const claim = this.claims.get(id)
     if (claim === undefined || claim.untilMs <= this.timeAt(now)) return undefined
-    const { timeMs, wallUnixMs } = this.marks
+    const { timeMs, wallUnixMs } = this.counters
     return { nodeId: claim.nodeId, untilUnixMs: unixMs(wallUnixMs + claim.untilMs - timeMs) }
   }
 
@@ -157,7 +157,7 @@ export class Mailbox {
 
   /** Called after the tables were filled. @throws CodedError `wire.malformed` when their rows contradict each other. */
   restored(): void {
-    const { nextId } = this.marks
+    const { nextId } = this.counters
     const rows = [...this.messages.values()].sort((left, right) => left.id - right.id)
     const isWhole = rows.every(
       (row, at) => row.id === nextId - rows.length + at && this.messages.get(row.id) === row,
@@ -171,7 +171,7 @@ export class Mailbox {
   }
 
   private timeAt(wall: UnixMs): number {
-    const { timeMs, wallUnixMs } = this.marks
+    const { timeMs, wallUnixMs } = this.counters
     return timeMs + Math.max(0, wall - wallUnixMs)
   }
 

@@ -29,14 +29,14 @@ export function executeSchedule(context: ApplyContext, command: ScheduleCommand)
   if (row === undefined) return refused('schedule.unknown', { name })
   switch (command.type) {
     case 'schedule.remove':
-      if (isLeased(tables, row) || isAtAnchor(row)) return running(row)
+      if (isLeased(tables, row) || isAtAnchor(row)) return refuseAsRunning(row)
       tables.schedules.delete(name)
       return accepted()
     case 'schedule.pause':
       if (row.isPaused === command.on) return accepted()
-      return store(context, { ...fromNowOn(context, row), isPaused: command.on })
+      return store(context, { ...skipPastDueTimes(context, row), isPaused: command.on })
     case 'schedule.run':
-      if (command.version !== row.versions[0].number) return changed(row)
+      if (command.version !== row.versions[0].number) return refuseAsChanged(row)
       return open(context, row, { text: { ...command.signed, author: proposal.requester } })
     case 'schedule.cancel':
       if (row.open === undefined) return refused('schedule.lacks', { name, what: 'unfinished run' })
@@ -48,14 +48,14 @@ export function executeSchedule(context: ApplyContext, command: ScheduleCommand)
       return passDueTime(context, row, command)
     case 'schedule.move':
     case 'schedule.end':
-      return leavePlace(context, row, command)
+      return moveOrEndRun(context, row, command)
     case 'schedule.anchor': {
       const { anchor: _anchor, ...free } = row
       return store(context, command.peer === undefined ? free : { ...free, anchor: command.peer })
     }
     case 'schedule.report': {
       const reported = withReportedRun(row, command)
-      return reported === undefined ? changed(row) : store(context, reported)
+      return reported === undefined ? refuseAsChanged(row) : store(context, reported)
     }
     default:
       return unreachable(command)
@@ -69,7 +69,7 @@ export function recordTakeover({ schedules }: Tables, takenOverUnixMs: UnixMs): 
 function put(context: ApplyContext, row: Schedule | undefined, command: CommandOf<'schedule.put'>): Answer {
   const { name, replaces, signed } = command
   const { atUnixMs, requester: author } = context.proposal
-  if (replaces !== (row?.versions[0].number ?? 0)) return changed(command)
+  if (replaces !== (row?.versions[0].number ?? 0)) return refuseAsChanged(command)
   const version = { number: replaces + 1, atUnixMs, text: { ...signed, author } }
   const isPaused = command.pauses === true || row?.isPaused === true
   if (row !== undefined) {
@@ -80,7 +80,7 @@ function put(context: ApplyContext, row: Schedule | undefined, command: CommandO
       ? withMissed(context, row, { ...missed, why: 'its times were changed before it could run' })
       : row
     return store(context, {
-      ...(keepsDue ? row : fromNowOn(context, listed)),
+      ...(keepsDue ? row : skipPastDueTimes(context, listed)),
       isPaused,
       versions: [version, ...older],
     })
@@ -92,7 +92,7 @@ function put(context: ApplyContext, row: Schedule | undefined, command: CommandO
 }
 
 /** Skips all due times up to now: those from before a change of the timetable, or from a pause, are not run late. */
-const fromNowOn = ({ proposal }: ApplyContext, row: Schedule): Schedule => ({
+const skipPastDueTimes = ({ proposal }: ApplyContext, row: Schedule): Schedule => ({
   ...row,
   doneUntilUnixMs: unixMs(Math.max(row.doneUntilUnixMs, proposal.atUnixMs)),
 })
@@ -104,8 +104,8 @@ function passDueTime(
 ): Answer {
   const { dueUnixMs } = command
   const [{ number, text }] = before.versions
-  if (dueUnixMs <= before.doneUntilUnixMs || command.version !== number) return changed(before)
-  if (before.isPaused || before.open !== undefined) return changed(before)
+  if (dueUnixMs <= before.doneUntilUnixMs || command.version !== number) return refuseAsChanged(before)
+  if (before.isPaused || before.open !== undefined) return refuseAsChanged(before)
   const row = { ...before, doneUntilUnixMs: dueUnixMs }
   if (command.type === 'schedule.begin') return open(context, row, { text, dueUnixMs, place: command.place })
   return store(context, withMissed(context, row, command))
@@ -159,7 +159,7 @@ function open(
   row: Schedule,
   run: Pick<OpenRun, 'text' | 'dueUnixMs' | 'place'>,
 ): Answer {
-  if (row.open !== undefined) return running(row)
+  if (row.open !== undefined) return refuseAsRunning(row)
   const next = nextRun(context, row)
   return store(context, { ...row, runs: next.number, open: { ...next, ...run, isCancelled: false } })
 }
@@ -174,8 +174,8 @@ const nextRun = ({ proposal }: ApplyContext, { runs, versions }: Schedule): Omit
 function lease(context: ApplyContext, row: Schedule, { taskId, ttlMs }: CommandOf<'schedule.lease'>): Answer {
   const { open: run } = row
   const holder = context.proposal.requester
-  if (run?.place?.peer !== holder || run.place.taskId !== taskId) return changed(row)
-  if (run.isCancelled || isInDoubt(row)) return changed(row)
+  if (run?.place?.peer !== holder || run.place.taskId !== taskId) return refuseAsChanged(row)
+  if (run.isCancelled || isInDoubt(row)) return refuseAsChanged(row)
   const answer = grantLease(context, {
     type: 'lease.grant',
     scopeKey: leaseKeyOfRun(run.place),
@@ -186,14 +186,14 @@ function lease(context: ApplyContext, row: Schedule, { taskId, ttlMs }: CommandO
   return answer
 }
 
-function leavePlace(
+function moveOrEndRun(
   context: ApplyContext,
   row: Schedule,
   command: CommandOf<'schedule.move' | 'schedule.end'>,
 ): Answer {
   const { open: run, ...closed } = row
-  if (run?.number !== command.run) return changed(row)
-  if (run.leases !== command.leases || isLeased(context.tables, row)) return changed(row)
+  if (run?.number !== command.run) return refuseAsChanged(row)
+  if (run.leases !== command.leases || isLeased(context.tables, row)) return refuseAsChanged(row)
   if (command.type === 'schedule.move')
     return store(context, { ...row, open: { ...run, place: command.place } })
   const { text: _text, isCancelled: _isCancelled, ...kept } = run
@@ -215,5 +215,5 @@ function store({ tables, events }: ApplyContext, row: Schedule): Answer {
   return accepted(row.runs)
 }
 
-const changed = ({ name }: { readonly name: string }): Answer => refused('schedule.changed', { name })
-const running = ({ name, runs }: Schedule): Answer => refused('schedule.running', { name, run: runs })
+const refuseAsChanged = ({ name }: { readonly name: string }): Answer => refused('schedule.changed', { name })
+const refuseAsRunning = ({ name, runs }: Schedule): Answer => refused('schedule.running', { name, run: runs })

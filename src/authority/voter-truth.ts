@@ -2,57 +2,64 @@
 import type { CandidateView } from './voter-plan.ts'
 import { isDesktop, isLaptop, isOutdated, seatsWithLaptopsLast } from './voter-seats.ts'
 
-interface Fact extends Pick<CandidateView, 'name' | 'policy' | 'isWitness' | 'kind' | 'isConnected'> {
+interface MemberFacts extends Pick<CandidateView, 'name' | 'policy' | 'isWitness' | 'kind' | 'isConnected'> {
   readonly isAdmitted: boolean
   readonly isVoter: boolean
 }
 
-export function describeVoterStatus(members: readonly Fact[]): string {
+export function describeVoterStatus(members: readonly MemberFacts[]): string {
   const voters = members.filter(({ isVoter }) => isVoter)
   const [first] = voters
   if (first === undefined) return 'the lease authority has no voter'
   const admitted = members.filter(({ isAdmitted }) => isAdmitted)
-  const able = admitted.filter(({ policy, isWitness }) => isWitness || policy !== 'never')
-  if (voters.length === 1) return aloneTruth(first, admitted, able)
-  return [groupTruth(voters), ...updateTruth(able)].join('; ')
+  const eligible = admitted.filter(({ policy, isWitness }) => isWitness || policy !== 'never')
+  if (voters.length === 1) return describeSoleVoter(first, admitted, eligible)
+  return [describeGroup(voters), ...updateAdvice(eligible)].join('; ')
 }
 
-function aloneTruth(voter: Fact, admitted: readonly Fact[], able: readonly Fact[]): string {
+function describeSoleVoter(
+  voter: MemberFacts,
+  admitted: readonly MemberFacts[],
+  eligible: readonly MemberFacts[],
+): string {
   const alone = `${voter.name} is the only voter: while it is away, no node can get a lease`
   if (admitted.length <= 1) return `${alone}; with two more machines, there would be three voters`
-  return [alone, laptopTruth(voter, able) ?? growthTruth(able), ...updateTruth(able)].join('; ')
+  return [alone, laptopAdvice(voter, eligible) ?? growthAdvice(eligible), ...updateAdvice(eligible)].join(
+    '; ',
+  )
 }
 
 /** `undefined` unless laptops are the reason for a single voter, or one of them is about to lose its vote. */
-function laptopTruth(voter: Fact, able: readonly Fact[]): string | undefined {
-  const desktop = able.find(isDesktop)
-  if (desktop === undefined || able.some(isOutdated) || seatsWithLaptopsLast(able) > 1) return undefined
+function laptopAdvice(voter: MemberFacts, eligible: readonly MemberFacts[]): string | undefined {
+  const desktop = eligible.find(isDesktop)
+  if (desktop === undefined || eligible.some(isOutdated) || seatsWithLaptopsLast(eligible) > 1)
+    return undefined
   if (isLaptop(voter))
     return `it has a battery, so the vote moves to ${desktop.name} as soon as that machine is connected and up to date`
-  const laptops = able.filter(isLaptop)
+  const laptops = eligible.filter(isLaptop)
   if (laptops.length < 2) return undefined
   return `${namesOf(laptops)} have batteries and do not vote, because the mesh would stop while they sleep: for three voters, add a machine without a battery or a witness`
 }
 
 /** One clause if an older version may be the reason why laptops vote, and none otherwise. */
-function updateTruth(able: readonly Fact[]): readonly string[] {
-  const outdated = able.filter(isOutdated)
-  if (outdated.length === 0 || !able.some((one) => one.isVoter && isLaptop(one))) return []
+function updateAdvice(eligible: readonly MemberFacts[]): readonly string[] {
+  const outdated = eligible.filter(isOutdated)
+  if (outdated.length === 0 || !eligible.some((one) => one.isVoter && isLaptop(one))) return []
   return [`update populi on ${namesOf(outdated)}, so that machines without a battery are preferred as voters`]
 }
 
-function growthTruth(able: readonly Fact[]): string {
-  if (able.length >= 3)
+function growthAdvice(eligible: readonly MemberFacts[]): string {
+  if (eligible.length >= 3)
     return 'there will be three voters as soon as two other machines are connected and up to date'
   const isAskedOfBoth =
-    able.length === 2 && able.every(({ policy, isWitness }) => isWitness || policy === 'always')
+    eligible.length === 2 && eligible.every(({ policy, isWitness }) => isWitness || policy === 'always')
   const reason = isAskedOfBoth
     ? 'both machines are set to vote, but two voters cannot decide when either is away, so only one votes'
     : 'a second voter would not help, because two voters cannot decide when either is away'
   return `${reason}: add a third machine or a witness`
 }
 
-function groupTruth(voters: readonly Fact[]): string {
+function describeGroup(voters: readonly MemberFacts[]): string {
   const spare = Math.ceil(voters.length / 2) - 1
   const away = voters.filter(({ isConnected }) => !isConnected)
   const group = `there are ${voters.length} voters`
@@ -62,4 +69,4 @@ function groupTruth(voters: readonly Fact[]): string {
   return `${group}, and ${namesOf(away)} ${isOrAre} away: ${left > 0 ? `${left} more` : 'no other'} may be away`
 }
 
-const namesOf = (facts: readonly Fact[]): string => facts.map(({ name }) => name).join(', ')
+const namesOf = (facts: readonly MemberFacts[]): string => facts.map(({ name }) => name).join(', ')

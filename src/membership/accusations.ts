@@ -32,9 +32,9 @@ export class Accusations {
   /** Sends the waiting accusations if it is time. */
   flush(): void {
     if (this.waiting.size === 0) return
-    const { now, agenda, options } = this.context
+    const { now, timers, options } = this.context
     if (now < this.nextAt) {
-      if (!this.timer.isSet) agenda.set(this.timer, this.nextAt)
+      if (!this.timer.isSet) timers.set(this.timer, this.nextAt)
       return
     }
     this.nextAt = bootMs(now + options.accusationBatchMs)

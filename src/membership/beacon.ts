@@ -27,7 +27,7 @@ import type { Table } from './table.ts'
 import { checkEncodedSize } from './wire-fields.ts'
 
 /** The sustained interval between early heartbeats, as a fraction of the regular interval. */
-const PROMPT_PART = 1 / 4
+const EARLY_INTERVAL_FRACTION = 1 / 4
 const BURST = 4
 const INTRODUCTIONS = 3
 const GREETINGS = 2
@@ -45,7 +45,7 @@ export class Beacon {
   /** The present record has not been signed and published yet, or not in this generation. */
   private isRecordNew = false
   /** The record changed in more than counters, so the other nodes should learn of it at once. */
-  private isRecordPressing = false
+  private isRecordUrgent = false
   private isRefuting = false
   private greetingsLeft = 0
   /** A gossip stream is ready only some time after its connection. */
@@ -55,11 +55,11 @@ export class Beacon {
   /** The rate limit for early heartbeats: those already sent have used up the allowance until this time. */
   private usedUntil: BootMs = bootMs(0)
 
-  constructor(context: Context, table: Table, life: number, sign: SignRecord) {
+  constructor(context: Context, table: Table, generation: number, sign: SignRecord) {
     this.context = context
     this.table = table
     this.sign = sign
-    this.appear(firstIncarnation(life))
+    this.setIncarnation(firstIncarnation(generation))
     this.context.after(this.timer, 0)
   }
 
@@ -68,7 +68,7 @@ export class Beacon {
     checkEncodedSize(encode(record), LIMITS.nodeRecordBytesMax, 'the node record')
     this.record = record
     this.isRecordNew = true
-    this.isRecordPressing ||= !canWait
+    this.isRecordUrgent ||= !canWait
     this.plan()
   }
 
@@ -90,7 +90,7 @@ export class Beacon {
     const own = this.table.self.incarnation
     if (by < own || !isPlausibleIncarnation(by)) return
     this.context.health.worsen(1)
-    this.rise(by)
+    this.refute(by)
   }
 
   /** Handles this node's row in the table of another node. */
@@ -99,7 +99,7 @@ export class Beacon {
     const isRight = row.incarnation === self.incarnation && row.status === 'alive'
     if (row.incarnation < self.incarnation || isRight) return
     if (row.status === 'suspect' || row.status === 'dead') this.context.health.worsen(1)
-    this.rise(row.incarnation)
+    this.refute(row.incarnation)
   }
 
   /** Announces that this node leaves gracefully. */
@@ -109,23 +109,23 @@ export class Beacon {
     this.context.emit({ type: 'publish', message: { type: 'leave', incarnation: self.incarnation } })
   }
 
-  private rise(above: Incarnation): void {
+  private refute(above: Incarnation): void {
     const own = this.table.self.incarnation
     const next = above > own ? firstIncarnation(generationOf(above) + 1) : incarnation(above + 1)
     const isNewGeneration = generationOf(next) > generationOf(own)
     // This effect comes first, so that the driver writes the new generation to disk before anything is sent.
     if (isNewGeneration) this.context.emit({ type: 'life', life: generationOf(next) })
-    this.appear(next)
+    this.setIncarnation(next)
     if (isNewGeneration) {
       this.sequence = 0
       this.isRecordNew = this.record !== undefined
-      this.isRecordPressing = this.isRecordNew
+      this.isRecordUrgent = this.isRecordNew
     }
     this.isRefuting = true
     this.plan()
   }
 
-  private appear(as: Incarnation): void {
+  private setIncarnation(as: Incarnation): void {
     this.table.learn(this.table.self, { incarnation: as, status: 'alive' }, 'heartbeat')
   }
 
@@ -133,7 +133,7 @@ export class Beacon {
     const { context, table } = this
     const { now } = context
     if (this.lastBeatAt !== undefined && now < this.lastBeatAt + this.intervalMs)
-      this.usedUntil = bootMs(Math.max(now, this.usedUntil) + this.intervalMs * PROMPT_PART)
+      this.usedUntil = bootMs(Math.max(now, this.usedUntil) + this.intervalMs * EARLY_INTERVAL_FRACTION)
     this.sequence += 1
     this.lastBeatAt = now
     const changes = this.changes()
@@ -157,7 +157,7 @@ export class Beacon {
     const before = this.table.self.record
     const record = this.isRecordNew ? this.signed() : before
     this.isRecordNew = false
-    this.isRecordPressing = false
+    this.isRecordUrgent = false
     if (record === undefined || record === before)
       return record !== undefined && this.introductionsLeft > 0 ? { record } : {}
     const isIntroducing = this.introductionsLeft > 0 || before?.life !== record.life
@@ -182,16 +182,16 @@ export class Beacon {
 
   /** Sets the time of the next heartbeat: the regular one, or an earlier one if that is needed and permitted. */
   private plan(): void {
-    const { agenda, options } = this.context
-    const permittedAt = this.usedUntil - (BURST - 1) * this.intervalMs * PROMPT_PART
+    const { timers, options } = this.context
+    const permittedAt = this.usedUntil - (BURST - 1) * this.intervalMs * EARLY_INTERVAL_FRACTION
     const soon = this.pauseUntil(options.accusationBatchMs)
     let at = this.pauseUntil(this.intervalMs)
     if (this.isRefuting) at = Math.min(at, soon)
-    if (this.isRecordPressing) at = Math.min(at, Math.max(permittedAt, soon))
+    if (this.isRecordUrgent) at = Math.min(at, Math.max(permittedAt, soon))
     const later = Math.max(permittedAt, this.pauseUntil(options.probePeriodMs))
     if (this.introductionsLeft > 0) at = Math.min(at, later)
     if (this.greetingsLeft > 0) at = Math.min(at, Math.max(later, this.greetFrom))
-    agenda.set(this.timer, bootMs(Math.max(at, this.context.now)))
+    timers.set(this.timer, bootMs(Math.max(at, this.context.now)))
   }
 
   /** The time `ms` after the last heartbeat. */

@@ -27,12 +27,12 @@ export class Context {
   readonly options: MembershipOptions
   private readonly farOptions: MembershipOptions
   readonly random: Random
-  readonly agenda = new TimerHeap()
+  readonly timers = new TimerHeap()
   readonly health: LocalHealth
   readonly ignored = { stranger: 0, stale: 0, foreignRecord: 0, own: 0 }
   now: BootMs
   /** When this process last resumed after a long pause (sleep, SIGSTOP); initially, when it started. */
-  backAt: BootMs
+  resumedAt: BootMs
   private effects: MembershipEffect[] = []
 
   constructor({ self, options, farOptions = options, random, now }: ContextInit) {
@@ -41,12 +41,12 @@ export class Context {
     this.farOptions = farOptions
     this.random = random
     this.now = now
-    this.backAt = now
+    this.resumedAt = now
     this.health = new LocalHealth(options)
   }
 
   /** The probe and suspicion timeouts for a member. Distant or busy members get the longer ones. */
-  timeoutWith({ isFar, busyUntil }: Pick<Member, 'isFar' | 'busyUntil'>): MembershipOptions {
+  timeoutsFor({ isFar, busyUntil }: Pick<Member, 'isFar' | 'busyUntil'>): MembershipOptions {
     return this.optionsFor(isFar || this.now < (busyUntil ?? 0))
   }
 
@@ -73,6 +73,6 @@ export class Context {
 
   /** Sets `timer` to `ms` from now. */
   after(timer: Timer, ms: number): void {
-    this.agenda.set(timer, (this.now + ms) as BootMs)
+    this.timers.set(timer, (this.now + ms) as BootMs)
   }
 }

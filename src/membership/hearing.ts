@@ -30,11 +30,12 @@ export class MemberUpdateHandler {
     member.heardAt = this.context.now
     member.lastSeen = this.context.now
     recordDirectMessage(this.context, member)
-    if (incarnation !== undefined && this.speaks(member, incarnation)) this.tellOfDoubt(member)
+    if (incarnation !== undefined && this.learnIncarnation(member, incarnation))
+      this.notifyOfAccusation(member)
   }
 
   heartbeat(member: Member, { incarnation, sequence, recordVersion, record, change }: Heartbeat): void {
-    if (!this.speaks(member, incarnation)) return
+    if (!this.learnIncarnation(member, incarnation)) return
     if (record !== undefined && record.peer === member.peer) this.records.take(record)
     else if (record !== undefined) this.context.ignored.foreignRecord += 1
     if (change !== undefined) this.records.change(member, change)
@@ -44,9 +45,9 @@ export class MemberUpdateHandler {
     }
     member.sequence = sequence
     member.lastSeen = this.context.now
-    if (member.isThere) member.updateAt = this.context.now
-    if (recordVersion > member.recordVersion && member.isThere) this.askForRecord(member)
-    this.tellOfDoubt(member)
+    if (member.isLive) member.knownAliveAt = this.context.now
+    if (recordVersion > member.recordVersion && member.isLive) this.askForRecord(member)
+    this.notifyOfAccusation(member)
   }
 
   leave(member: Member, { incarnation }: Leave): void {
@@ -83,7 +84,7 @@ export class MemberUpdateHandler {
   }
 
   /** Records the incarnation that `member` reports for itself. @returns whether it is the newest known one. */
-  private speaks(member: Member, incarnation: Incarnation): boolean {
+  private learnIncarnation(member: Member, incarnation: Incarnation): boolean {
     if (!isPlausibleIncarnation(incarnation) || incarnation < member.incarnation) {
       this.context.ignored.stale += 1
       return false
@@ -95,7 +96,7 @@ export class MemberUpdateHandler {
   }
 
   /** Notifies the member of an accusation against it, which it may not know about. */
-  private tellOfDoubt(member: Member): void {
+  private notifyOfAccusation(member: Member): void {
     if (member.isConnected || member.isNeighbour) this.suspicions.tell(member)
   }
 

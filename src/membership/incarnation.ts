@@ -8,8 +8,9 @@ const REFUTATIONS_PER_GENERATION = 2 ** 20
 /** Keeps incarnations within the range of safe integers. */
 const GENERATIONS_MAX = 2 ** 32
 
-/** @param life the generation: 1 or more, kept on disk. It may be as large as the seconds since 1970. */
-export const firstIncarnation = (life: number): Incarnation => incarnation(life * REFUTATIONS_PER_GENERATION)
+/** @param generation 1 or more, kept on disk. It may be as large as the seconds since 1970. */
+export const firstIncarnation = (generation: number): Incarnation =>
+  incarnation(generation * REFUTATIONS_PER_GENERATION)
 
 /** 0 for a member that was never heard from. */
 export const generationOf = (value: Incarnation): number => Math.floor(value / REFUTATIONS_PER_GENERATION)

@@ -17,7 +17,7 @@ import type { Probe } from './probe.ts'
 
 /** The member answered the probe directly. */
 export function clearLinkFault(context: Context, member: Member): void {
-  tell(context, member, undefined)
+  setLinkFault(context, member, undefined)
 }
 
 /** The member answered only other nodes. */
@@ -26,14 +26,14 @@ export function recordLinkFailure(context: Context, member: Member, probe: Probe
   const { linkFaultProbes } = context.options
   if (probe.faults < linkFaultProbes) return
   const fault = faultOf(member, probe)
-  tell(context, member, fault)
+  setLinkFault(context, member, fault)
   if (member.isConnected && Number.isInteger(Math.log2(probe.faults / linkFaultProbes)))
     context.emit({ type: 'hang_up', peer: member.peer, why: fault })
 }
 
 /** A message arrived directly from the member. */
 export function recordDirectMessage(context: Context, member: Member): void {
-  if (member.linkFault === 'both') tell(context, member, 'to_peer')
+  if (member.linkFault === 'both') setLinkFault(context, member, 'to_peer')
 }
 
 function faultOf({ heardAt }: Member, { relayed, sentAt }: Probe): LinkFault {
@@ -41,7 +41,7 @@ function faultOf({ heardAt }: Member, { relayed, sentAt }: Probe): LinkFault {
   return heardAt !== undefined && heardAt >= sentAt ? 'to_peer' : 'both'
 }
 
-function tell(context: Context, member: Member, fault: LinkFault | undefined): void {
+function setLinkFault(context: Context, member: Member, fault: LinkFault | undefined): void {
   if (member.linkFault === fault) return
   member.linkFault = fault
   context.emit({ type: 'link_fault', peer: member.peer, fault })

@@ -65,7 +65,7 @@ export class Member {
   /** When the last message from the member itself arrived, including gossip. */
   lastSeen: BootMs | undefined
   /** When this node last learnt, from any source, that the member is alive. */
-  updateAt: BootMs | undefined
+  knownAliveAt: BootMs | undefined
   /** The sequence number of the member's newest heartbeat. */
   sequence = 0
   /** The sequence number of the member's last ping to this node. */
@@ -88,7 +88,7 @@ export class Member {
   }
 
   /** Whether the member is part of the mesh now, even if it is suspected. */
-  get isThere(): boolean {
+  get isLive(): boolean {
     return this.status === 'alive' || this.status === 'suspect'
   }
 

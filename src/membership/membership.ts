@@ -54,7 +54,7 @@ export class Membership {
   private readonly relays: Relays
   private readonly records: Records
   private readonly beacon: Beacon
-  private readonly hearing: MemberUpdateHandler
+  private readonly updates: MemberUpdateHandler
   private readonly antiEntropy: AntiEntropy
   private connections = 0
   private hasLeft = false
@@ -74,7 +74,7 @@ export class Membership {
     this.records = new Records(context, table, init.verifyRecord)
     this.beacon = new Beacon(context, table, init.life, init.signRecord)
     const { beacon, records, suspicions } = this
-    this.hearing = new MemberUpdateHandler(context, table, records, suspicions)
+    this.updates = new MemberUpdateHandler(context, table, records, suspicions)
     this.antiEntropy = new AntiEntropy(context, table, beacon, records, suspicions)
   }
 
@@ -93,7 +93,7 @@ export class Membership {
 
   /** When `tick` has something to do next. Infinite after `leave`. May change with each call. */
   get dueAt(): BootMs {
-    return this.context.agenda.dueAt
+    return this.context.timers.dueAt
   }
 
   /** All peers of the roster, in its order. */
@@ -129,7 +129,7 @@ export class Membership {
   private advance(now: BootMs): void {
     const { context } = this
     assert(now >= context.now, 'the clock does not go back')
-    const lateMs = now - context.agenda.dueAt
+    const lateMs = now - context.timers.dueAt
     context.now = now
     const { options } = context
     if (lateMs < options.lateMs) return
@@ -142,7 +142,7 @@ export class Membership {
   }
 
   private comeBack(): void {
-    this.context.backAt = this.context.now
+    this.context.resumedAt = this.context.now
     this.relays.clear()
     this.suspicions.reconsider()
     this.antiEntropy.catchUp()
@@ -152,8 +152,8 @@ export class Membership {
   /** Fires the due timers and returns the effects of the call. */
   private finish(): readonly MembershipEffect[] {
     const { context } = this
-    const { agenda, now } = context
-    for (let due = agenda.takeDue(now); due !== undefined; due = agenda.takeDue(now)) due.fire()
+    const { timers, now } = context
+    for (let due = timers.takeDue(now); due !== undefined; due = timers.takeDue(now)) due.fire()
     if (!this.hasLeft) {
       if (this.table.refreshNeighbours()) {
         const { neighbours } = this.table
@@ -183,7 +183,7 @@ export class Membership {
       case 'leave':
         this.hasLeft = true
         this.beacon.leave()
-        this.context.agenda.clear()
+        this.context.timers.clear()
         return
       default:
         return unreachable(input)
@@ -195,18 +195,18 @@ export class Membership {
     if (from === undefined) return
     switch (message.type) {
       case 'heartbeat':
-        return this.hearing.heartbeat(from, message)
+        return this.updates.heartbeat(from, message)
       case 'leave':
-        return this.hearing.leave(from, message)
+        return this.updates.leave(from, message)
       case 'suspect':
         for (const { peer: accused, incarnation, evidence } of message.members)
           if (accused === this.context.self) this.beacon.accused(incarnation)
-          else this.hearing.suspect(from, accused, incarnation, evidence)
+          else this.updates.suspect(from, accused, incarnation, evidence)
         return
       case 'dead':
         for (const { peer: accused, incarnation } of message.members)
           if (accused === this.context.self) this.beacon.accused(incarnation)
-          else this.hearing.dead(from, accused, incarnation)
+          else this.updates.dead(from, accused, incarnation)
         return
       default:
         return unreachable(message)
@@ -218,7 +218,7 @@ export class Membership {
     if (from === undefined) return
     // The incarnation in a `relayed` message is that of the probed member, not of the sender.
     const hasOwnIncarnation = message.type === 'ping' || message.type === 'ack'
-    this.hearing.directly(from, hasOwnIncarnation ? message.incarnation : undefined)
+    this.updates.directly(from, hasOwnIncarnation ? message.incarnation : undefined)
     switch (message.type) {
       case 'ping':
         if (message.accused !== undefined) this.beacon.accused(message.accused)
@@ -229,7 +229,7 @@ export class Membership {
       case 'ping_req':
         return this.relays.ask(from, message)
       case 'relayed':
-        return this.hearing.relayed(from, this.suspicions.prober.relayed(message), message.incarnation)
+        return this.updates.relayed(from, this.suspicions.prober.relayed(message), message.incarnation)
       case 'nack':
         return this.suspicions.prober.nacked(message.number)
       case 'sync':
@@ -270,7 +270,7 @@ export class Membership {
     if (member === undefined || !member.isConnected) return
     member.isConnected = false
     this.connections -= 1
-    if (!member.isNeighbour || !member.isThere) return
+    if (!member.isNeighbour || !member.isLive) return
     // A stall of this process breaks connections even to healthy peers.
     const isOurFault = this.context.now - this.lateAt < this.context.options.probePeriodMs
     member.hasClosed = byPeer && !isOurFault

@@ -59,7 +59,7 @@ export class Prober {
   }
 
   /** The number of in-flight probes whose target is not a neighbour. */
-  get awayCount(): number {
+  get nonNeighbourProbeCount(): number {
     let count = 0
     for (const member of this.underWay.values()) if (!member.isNeighbour) count += 1
     return count
@@ -97,7 +97,7 @@ export class Prober {
   private arm(member: Member, probe: Probe): number {
     const { context } = this
     const { factor } = context.health
-    const { closedProbeMs, probePeriodMs } = context.timeoutWith(member)
+    const { closedProbeMs, probePeriodMs } = context.timeoutsFor(member)
     const timeoutMs = this.timeoutMs(member)
     const lengthMs = (probe.isHurried ? Math.max(closedProbeMs, timeoutMs) : probePeriodMs) * factor
     probe.factor = factor
@@ -189,7 +189,7 @@ export class Prober {
       const member = this.rotation[this.next]
       if (isShared && member?.isFar === true && member.probe?.isUnderWay !== true) return
       this.next += 1
-      if (member === undefined || !member.isThere || member.probe?.isUnderWay === true) continue
+      if (member === undefined || !member.isLive || member.probe?.isUnderWay === true) continue
       this.start(member, true)
       if (!member.isFar) return
       isShared = true
@@ -197,7 +197,7 @@ export class Prober {
   }
 
   private timeoutMs(member: Member): number {
-    const { probeTimeoutMsMin, probeTimeoutMsMax } = this.context.timeoutWith(member)
+    const { probeTimeoutMsMin, probeTimeoutMsMax } = this.context.timeoutsFor(member)
     return Math.min(
       Math.max(member.roundTrip?.timeoutMs ?? probeTimeoutMsMax, probeTimeoutMsMin),
       probeTimeoutMsMax,
@@ -210,7 +210,7 @@ export class Prober {
     if (!probe.isIndirect) {
       probe.isIndirect = true
       this.askOthers(member, probe)
-      this.context.agenda.set(probe.timer, probe.endsAt)
+      this.context.timers.set(probe.timer, probe.endsAt)
       return
     }
     // Local health has worsened since the probe began, so the probe gets more time.
@@ -221,7 +221,7 @@ export class Prober {
       this.outcomes.answeredOthers(member, probe)
       return
     }
-    this.doubtOneself(member, probe)
+    this.countMissingNacks(member, probe)
     this.outcomes.failed(member, probe)
   }
 
@@ -229,7 +229,7 @@ export class Prober {
    * Lifeguard §IV.A: a missing nack is a sign that this node itself is slow. If there was no other node to ask, the failed probe
    * itself is that sign. Counts once per suspicion.
    */
-  private doubtOneself({ suspicion }: Member, { nacksDue, nacks }: Probe): void {
+  private countMissingNacks({ suspicion }: Member, { nacksDue, nacks }: Probe): void {
     if (suspicion?.evidence !== undefined) return
     this.context.health.worsen(Math.max(0, Math.max(1, nacksDue) - nacks))
   }
@@ -244,7 +244,7 @@ export class Prober {
       patienceMs: leftMs * NACK_PART,
       ...(probe.isAccusing ? { accused: member.incarnation } : {}),
     }
-    for (const { peer, isFar } of this.others(member)) {
+    for (const { peer, isFar } of this.chooseRelays(member)) {
       // The probe of a nearby member may end before a distant node's nack can arrive, so that nack is not expected.
       if (member.isFar || !isFar) probe.nacksDue += 1
       context.send(peer, message)
@@ -252,15 +252,15 @@ export class Prober {
   }
 
   /** Chooses some neighbours at random that seem healthy. */
-  private others(than: Member): Member[] {
+  private chooseRelays(target: Member): Member[] {
     const { random, options } = this.context
     const able = this.table.neighbours.filter(
-      (member) => member !== than && member.status === 'alive' && member.isConnected,
+      (member) => member !== target && member.status === 'alive' && member.isConnected,
     )
     const chosen: Member[] = []
     // A suspected member is probed by all of its witnesses in each period, so one indirect probe each is enough.
     const count =
-      than.suspicion?.evidence === undefined ? options.indirectProbes : Math.min(1, options.indirectProbes)
+      target.suspicion?.evidence === undefined ? options.indirectProbes : Math.min(1, options.indirectProbes)
     while (chosen.length < count && able.length > 0) {
       const [one] = able.splice(random.integer(0, able.length - 1), 1)
       if (one !== undefined) chosen.push(one)
@@ -271,7 +271,7 @@ export class Prober {
   private end(probe: Probe): void {
     probe.isUnderWay = false
     this.underWay.delete(probe.number)
-    this.context.agenda.cancel(probe.timer)
+    this.context.timers.cancel(probe.timer)
   }
 }
 

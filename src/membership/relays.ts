@@ -75,7 +75,7 @@ export class Relays {
     const relay = this.underWay.get(number)
     if (relay === undefined || relay.target !== from) return
     this.underWay.delete(number)
-    this.context.agenda.cancel(relay.timer)
+    this.context.timers.cancel(relay.timer)
     this.context.send(relay.asker.peer, {
       type: 'relayed',
       number: relay.number,
@@ -86,7 +86,7 @@ export class Relays {
 
   /** Drops all relays after this process was suspended, because the requesting nodes have timed out by now. */
   clear(): void {
-    for (const { timer } of this.underWay.values()) this.context.agenda.cancel(timer)
+    for (const { timer } of this.underWay.values()) this.context.timers.cancel(timer)
     this.underWay.clear()
   }
 

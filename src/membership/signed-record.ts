@@ -27,9 +27,9 @@ export type SignedRecord = Readonly<z.output<typeof signedRecordSchema>>
  */
 export function encodeRecordForSigning(
   peer: PeerId,
-  life: number,
+  generation: number,
   version: number,
   record: NodeRecord,
 ): Uint8Array {
-  return encode(['populi node record 1', peer, life, version, record], 0)
+  return encode(['populi node record 1', peer, generation, version, record], 0)
 }

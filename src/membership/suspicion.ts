@@ -23,7 +23,7 @@ export class Suspicion {
   /** Fires when the member is to be declared dead or, if this node is not a witness, when it should probe the member itself. */
   readonly timer: Timer
   /** Fires when this node should report its finding, unless enough other nodes have done so. */
-  readonly sayTimer: Timer
+  readonly reportTimer: Timer
   /** Other members that reported the suspicion, with the strongest evidence of each. */
   readonly accusers = new Map<PeerId, Evidence>()
   /** The result of this node's own probes; absent while it only knows the reports of others. */
@@ -33,15 +33,15 @@ export class Suspicion {
   /** The number of other members that could confirm. */
   witnesses = 0
   /** Jitter between 0 and 1, which keeps nodes from acting at the same time. */
-  readonly chance: number
+  readonly jitter: number
   /** Another node has declared the member dead, and this node is checking that by a probe. */
   verdict: { readonly by: PeerId; readonly cause: ChangeCause } | undefined
 
-  constructor(since: BootMs, chance: number, timer: Timer, sayTimer: Timer) {
+  constructor(since: BootMs, jitter: number, timer: Timer, reportTimer: Timer) {
     this.since = since
-    this.chance = chance
+    this.jitter = jitter
     this.timer = timer
-    this.sayTimer = sayTimer
+    this.reportTimer = reportTimer
   }
 
   /** @returns whether the accusation is new. */

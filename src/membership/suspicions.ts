@@ -30,11 +30,11 @@ import { minSuspicionTimeoutMs, Suspicion } from './suspicion.ts'
 import type { Table } from './table.ts'
 
 /** The maximum number of simultaneous probes of members that are not neighbours. Each needs a connection of its own. */
-const AWAY_PROBES_MAX = 8
+const NON_NEIGHBOUR_PROBES_MAX = 8
 /** Jitter of a witness's verdict, as a fraction of the suspicion timeout. One verdict is enough, so they are staggered. */
 const VERDICT_SPREAD = 0.1
 /** Jitter of a witness's report, as a fraction of the minimum suspicion timeout. Applies when there are more witnesses than needed. */
-const SAYING_SPREAD = 0.25
+const REPORT_SPREAD = 0.25
 
 export class Suspicions implements ProbeOutcomes {
   readonly prober: Prober
@@ -69,21 +69,21 @@ export class Suspicions implements ProbeOutcomes {
 
   failed(member: Member): void {
     const verdict = member.suspicion?.verdict
-    if (verdict !== undefined) this.die(member, member.incarnation, verdict.cause, verdict.by)
+    if (verdict !== undefined) this.markDead(member, member.incarnation, verdict.cause, verdict.by)
     // A non-neighbour that is not suspected was only probed because it connected. Its own neighbours will notice the failure.
-    if (!member.isThere || (!member.isNeighbour && member.suspicion === undefined)) return
+    if (!member.isLive || (!member.isNeighbour && member.suspicion === undefined)) return
     this.witness(member)
     // A suspected member is probed in each period until the suspicion ends, with the accusation in the ping.
-    if (member.isThere) this.prober.start(member)
+    if (member.isLive) this.prober.start(member)
   }
 
   /** Handles a report that `by` gets no answer from `member`. @returns whether the report is new. */
   suspected(member: Member, incarnation: Incarnation, evidence: Evidence, by: Member): boolean {
-    if (isOver(member, incarnation)) return false
+    if (isObsolete(member, incarnation)) return false
     if (!this.isFresh(member, incarnation))
       this.table.learn(member, { incarnation, status: 'suspect' }, 'told', by.peer)
-    const suspicion = this.doubt(member)
-    const isNew = by.isThere && suspicion.accuse(by.peer, evidence)
+    const suspicion = this.openSuspicion(member)
+    const isNew = by.isLive && suspicion.accuse(by.peer, evidence)
     this.arm(member, suspicion)
     if (member.isNeighbour) this.prober.start(member)
     return isNew
@@ -91,20 +91,20 @@ export class Suspicions implements ProbeOutcomes {
 
   /** Handles a report that `by` received no refutation in time and declared `member` dead. @returns whether the report is new. */
   declaredDead(member: Member, incarnation: Incarnation, by: Member): boolean {
-    if (isOver(member, incarnation)) return false
+    if (isObsolete(member, incarnation)) return false
     if (by.status !== 'alive' || this.isFresh(member, incarnation))
-      this.examine(member, incarnation, 'told', by)
-    else this.die(member, incarnation, 'told', by.peer)
+      this.verifyDeath(member, incarnation, 'told', by)
+    else this.markDead(member, incarnation, 'told', by.peer)
     return true
   }
 
   /** Handles an anti-entropy row in which `by` lists `member` as dead. */
   listedDead(member: Member, incarnation: Incarnation, by: Member): void {
-    if (isOver(member, incarnation)) return
-    const isOld = member.updateAt === undefined || member.updateAt < this.context.backAt
+    if (isObsolete(member, incarnation)) return
+    const isOld = member.knownAliveAt === undefined || member.knownAliveAt < this.context.resumedAt
     const isKnown = incarnation === member.incarnation && !isOld && member.suspicion?.evidence === undefined
-    if (isKnown) this.examine(member, incarnation, 'anti_entropy', by)
-    else this.die(member, incarnation, 'anti_entropy', by.peer)
+    if (isKnown) this.verifyDeath(member, incarnation, 'anti_entropy', by)
+    else this.markDead(member, incarnation, 'anti_entropy', by.peer)
   }
 
   /** The member is connected again. The closed connection no longer counts, and the member gets the full time to refute. */
@@ -120,7 +120,7 @@ export class Suspicions implements ProbeOutcomes {
 
   /** Extends all suspicion timeouts after this process stalled for `ms`, because it could not receive a refutation in that time. */
   postpone(ms: number): void {
-    for (const member of this.table.doubted) {
+    for (const member of this.table.underSuspicion) {
       const { suspicion } = member
       if (suspicion === undefined) continue
       suspicion.since = bootMs(suspicion.since + ms)
@@ -131,18 +131,18 @@ export class Suspicions implements ProbeOutcomes {
 
   /** After a long pause of this process, discards all evidence against other members and probes all neighbours again. */
   reconsider(): void {
-    for (const member of this.table.doubted) {
+    for (const member of this.table.underSuspicion) {
       const { suspicion } = member
       if (suspicion === undefined) continue
       suspicion.evidence = undefined
       suspicion.verdict = undefined
       suspicion.accusers.clear()
       suspicion.since = this.context.now
-      this.context.agenda.cancel(suspicion.sayTimer)
+      this.context.timers.cancel(suspicion.reportTimer)
       this.arm(member, suspicion)
     }
     this.prober.restart()
-    for (const member of this.table.neighbours) if (member.isThere) this.prober.start(member)
+    for (const member of this.table.neighbours) if (member.isLive) this.prober.start(member)
   }
 
   private isFresh(member: Member, incarnation: Incarnation): boolean {
@@ -152,7 +152,7 @@ export class Suspicions implements ProbeOutcomes {
   }
 
   private witness(member: Member): void {
-    const suspicion = this.doubt(member)
+    const suspicion = this.openSuspicion(member)
     const evidence = member.hasClosed && !member.isConnected ? 'closed' : 'silence'
     const before = suspicion.evidence
     if (before === undefined) {
@@ -166,23 +166,23 @@ export class Suspicions implements ProbeOutcomes {
     )
     if (before === 'closed' || before === evidence) return
     suspicion.evidence = evidence
-    this.say(member, suspicion, evidence)
+    this.scheduleReport(member, suspicion, evidence)
     this.arm(member, suspicion)
   }
 
   /** Reports the suspicion. Unlike in SWIM, if there are more witnesses than needed, each first waits briefly for the others' reports. */
-  private say(member: Member, suspicion: Suspicion, evidence: Evidence): void {
+  private scheduleReport(member: Member, suspicion: Suspicion, evidence: Evidence): void {
     const { random } = this.context
-    const options = this.context.timeoutWith(member)
+    const options = this.context.timeoutsFor(member)
     const crowd = Math.max(0, 1 - (suspicion.needed(options) + 1) / (suspicion.witnesses + 1))
     const spreadMs =
-      SAYING_SPREAD * (evidence === 'closed' ? options.closedSuspicionMs : this.leastMs(member))
+      REPORT_SPREAD * (evidence === 'closed' ? options.closedSuspicionMs : this.leastMs(member))
     const waitMs = random.float() * crowd * spreadMs
     if (waitMs < 1) this.accusations.add(member, evidence)
-    else this.context.after(suspicion.sayTimer, waitMs)
+    else this.context.after(suspicion.reportTimer, waitMs)
   }
 
-  private sayNow(member: Member): void {
+  private reportIfNeeded(member: Member): void {
     const { suspicion } = member
     if (suspicion?.evidence === undefined) return
     if (suspicion.confirmations(suspicion.evidence) <= suspicion.needed(this.context.options))
@@ -190,24 +190,24 @@ export class Suspicions implements ProbeOutcomes {
   }
 
   /** Verifies by a probe another node's claim that the member is dead. */
-  private examine(member: Member, incarnation: Incarnation, cause: ChangeCause, by: Member): void {
+  private verifyDeath(member: Member, incarnation: Incarnation, cause: ChangeCause, by: Member): void {
     if (!member.isNeighbour || incarnation > member.incarnation)
       this.table.learn(member, { incarnation, status: 'suspect' }, cause, by.peer)
-    const suspicion = this.doubt(member)
+    const suspicion = this.openSuspicion(member)
     suspicion.verdict ??= { by: by.peer, cause }
     this.arm(member, suspicion)
     if (member.isNeighbour) this.prober.start(member)
   }
 
-  private doubt(member: Member): Suspicion {
+  private openSuspicion(member: Member): Suspicion {
     if (member.suspicion !== undefined) return member.suspicion
     member.suspicion = new Suspicion(
       this.context.now,
       this.context.random.float(),
       new Timer(() => this.timeOver(member)),
-      new Timer(() => this.sayNow(member)),
+      new Timer(() => this.reportIfNeeded(member)),
     )
-    this.table.doubted.add(member)
+    this.table.underSuspicion.add(member)
     return member.suspicion
   }
 
@@ -220,11 +220,11 @@ export class Suspicions implements ProbeOutcomes {
         this.arm(member, suspicion)
         return
       }
-      this.die(member, member.incarnation, 'no_refutation')
+      this.markDead(member, member.incarnation, 'no_refutation')
       this.accusations.add(member, 'dead')
       return
     }
-    if (!member.isNeighbour && this.prober.awayCount >= AWAY_PROBES_MAX) {
+    if (!member.isNeighbour && this.prober.nonNeighbourProbeCount >= NON_NEIGHBOUR_PROBES_MAX) {
       this.context.after(suspicion.timer, this.context.random.float() * this.context.options.probePeriodMs)
       return
     }
@@ -234,32 +234,32 @@ export class Suspicions implements ProbeOutcomes {
   }
 
   private arm(member: Member, suspicion: Suspicion): void {
-    const { agenda } = this.context
-    if (mayDeclare(suspicion)) agenda.set(suspicion.timer, this.deadline(member, suspicion))
-    else agenda.set(suspicion.timer, bootMs(suspicion.since + this.pollMs(member, suspicion)))
+    const { timers } = this.context
+    if (mayDeclare(suspicion)) timers.set(suspicion.timer, this.deadline(member, suspicion))
+    else timers.set(suspicion.timer, bootMs(suspicion.since + this.pollMs(member, suspicion)))
   }
 
   /** How long a node that is not a witness waits before it probes the member itself. */
   private pollMs(member: Member, suspicion: Suspicion): number {
-    const { fallbackTimes, suspicionMaxTimes, suspicionMs } = this.context.timeoutWith(member)
+    const { fallbackTimes, suspicionMaxTimes, suspicionMs } = this.context.timeoutsFor(member)
     // Stagger the probes: a live member refutes at the first one, and the refutation then reaches the other nodes.
-    if (suspicion.verdict !== undefined && !member.isNeighbour) return suspicion.chance * suspicionMs
-    return (fallbackTimes + suspicion.chance) * suspicionMaxTimes * this.leastMs(member)
+    if (suspicion.verdict !== undefined && !member.isNeighbour) return suspicion.jitter * suspicionMs
+    return (fallbackTimes + suspicion.jitter) * suspicionMaxTimes * this.leastMs(member)
   }
 
   private deadline(member: Member, suspicion: Suspicion): BootMs {
     const { context } = this
     const isHeard = (member.lastSeen ?? 0) > suspicion.since
     const ms =
-      suspicion.timeoutMs(context.timeoutWith(member), this.leastMs(member), isHeard) * context.health.factor
-    return bootMs(suspicion.since + ms * (1 + VERDICT_SPREAD * suspicion.chance))
+      suspicion.timeoutMs(context.timeoutsFor(member), this.leastMs(member), isHeard) * context.health.factor
+    return bootMs(suspicion.since + ms * (1 + VERDICT_SPREAD * suspicion.jitter))
   }
 
   private leastMs(member: Member): number {
-    return minSuspicionTimeoutMs(this.context.timeoutWith(member), this.table.thereCount)
+    return minSuspicionTimeoutMs(this.context.timeoutsFor(member), this.table.liveCount)
   }
 
-  private die(member: Member, incarnation: Incarnation, cause: ChangeCause, by?: Member['peer']): void {
+  private markDead(member: Member, incarnation: Incarnation, cause: ChangeCause, by?: Member['peer']): void {
     if (!this.table.learn(member, { incarnation, status: 'dead' }, cause, by)) return
     this.prober.forget(member)
     if (member.isConnected) this.context.emit({ type: 'hang_up', peer: member.peer, why: 'dead' })
@@ -267,7 +267,7 @@ export class Suspicions implements ProbeOutcomes {
 }
 
 /** Whether an accusation is obsolete: it names an older incarnation, or the member is already dead or has left. */
-function isOver(member: Member, incarnation: Incarnation): boolean {
+function isObsolete(member: Member, incarnation: Incarnation): boolean {
   if (incarnation !== member.incarnation) return incarnation < member.incarnation
   return member.status === 'dead' || member.status === 'left'
 }

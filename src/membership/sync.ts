@@ -79,7 +79,7 @@ export class AntiEntropy {
 
   private takeTurn(): void {
     this.context.after(this.timer, this.intervalMs)
-    const connected = this.table.neighbours.filter((member) => member.isConnected && member.isThere)
+    const connected = this.table.neighbours.filter((member) => member.isConnected && member.isLive)
     const chosen = connected[this.context.random.integer(0, Math.max(0, connected.length - 1))]
     if (chosen !== undefined) this.compareWith(chosen)
   }
@@ -106,7 +106,7 @@ export class AntiEntropy {
     }
     this.believe(from, member, row)
     return (
-      member.isThere &&
+      member.isLive &&
       generationOf(row.incarnation) === generationOf(member.incarnation) &&
       row.recordVersion > member.recordVersion
     )
@@ -123,7 +123,7 @@ export class AntiEntropy {
     }
     // Accept the row's incarnation but not its second-hand suspicion, which the member's neighbours verify by a probe.
     this.table.learn(member, { incarnation, status: 'alive' }, 'anti_entropy', from.peer)
-    if (member.isNeighbour && member.isThere && member.incarnation === incarnation)
+    if (member.isNeighbour && member.isLive && member.incarnation === incarnation)
       this.suspicions.prober.start(member)
   }
 
@@ -153,18 +153,18 @@ export class AntiEntropy {
 }
 
 function rowOf(member: Member): Row {
-  const { peer, incarnation, status, isThere, recordVersion } = member
+  const { peer, incarnation, status, isLive, recordVersion } = member
   // An `unseen` member has incarnation 0 and no row.
   return {
     peer,
     incarnation,
     status: status === 'unseen' ? 'alive' : status,
-    recordVersion: isThere ? recordVersion : 0,
+    recordVersion: isLive ? recordVersion : 0,
   }
 }
 
 function isNewerThan(member: Member, row: Row | undefined): boolean {
   if (row === undefined) return true
   if (overrules(rowOf(member), row)) return true
-  return member.isThere && member.incarnation === row.incarnation && member.recordVersion > row.recordVersion
+  return member.isLive && member.incarnation === row.incarnation && member.recordVersion > row.recordVersion
 }

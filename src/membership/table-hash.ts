@@ -64,12 +64,12 @@ export function bucketOf(member: Member): number {
 function digest(member: Member, salt: number): number {
   const { incarnation } = member
   if (incarnation === 0) return 0
-  const statusCode = member.isThere ? 1 : member.status === 'dead' ? 2 : 3
+  const statusCode = member.isLive ? 1 : member.status === 'dead' ? 2 : 3
   const words = [
     incarnation / 2 ** 32,
     incarnation % 2 ** 32,
     statusCode,
-    member.isThere ? member.recordVersion : 0,
+    member.isLive ? member.recordVersion : 0,
   ]
   return words.reduce((hash, word) => mixHashBits(hash ^ mixHashBits(word + salt)), member.hash ^ salt)
 }

@@ -20,10 +20,10 @@ export class Table {
   /** This node's own row. */
   readonly self: Member
   /** The number of alive or suspect members, including this node. */
-  thereCount = 0
+  liveCount = 0
   neighbours: readonly Member[] = []
   /** Members with an open suspicion, whether or not this node has marked them `suspect`. */
-  readonly doubted = new Set<Member>()
+  readonly underSuspicion = new Set<Member>()
   private readonly context: Context
   private readonly rows = new Map<PeerId, Member>()
   private rings: Rings | undefined
@@ -50,17 +50,17 @@ export class Table {
   learn(member: Member, fact: MemberStatusFact, cause: ChangeCause, by?: PeerId): boolean {
     if (!overrules(fact, member)) return false
     const from = member.isForgotten ? 'unseen' : member.status
-    const wasThere = member.isThere
+    const wasLive = member.isLive
     if (generationOf(fact.incarnation) > generationOf(member.incarnation)) startGeneration(member)
     if (fact.incarnation > member.incarnation)
       member.busyUntil = bootMs(this.context.now + this.context.options.busyMs)
-    if (fact.incarnation > member.incarnation || !isDoubt(fact.status)) this.endDoubt(member)
+    if (fact.incarnation > member.incarnation || !keepsSuspicion(fact.status)) this.endSuspicion(member)
     member.incarnation = fact.incarnation
     member.status = fact.status
     member.isForgotten = false
-    if (fact.status === 'alive') member.updateAt = this.context.now
-    this.thereCount += Number(member.isThere) - Number(wasThere)
-    if (member.isThere !== wasThere) this.areNeighboursStale = true
+    if (fact.status === 'alive') member.knownAliveAt = this.context.now
+    this.liveCount += Number(member.isLive) - Number(wasLive)
+    if (member.isLive !== wasLive) this.areNeighboursStale = true
     this.updateTombstone(member)
     this.hash.update(member)
     if (member !== this.self) this.announce(member, from, member.status, cause, by)
@@ -92,12 +92,12 @@ export class Table {
     return gone
   }
 
-  endDoubt(member: Member): void {
+  endSuspicion(member: Member): void {
     if (member.suspicion === undefined) return
-    this.context.agenda.cancel(member.suspicion.timer)
-    this.context.agenda.cancel(member.suspicion.sayTimer)
+    this.context.timers.cancel(member.suspicion.timer)
+    this.context.timers.cancel(member.suspicion.reportTimer)
     member.suspicion = undefined
-    this.doubted.delete(member)
+    this.underSuspicion.delete(member)
   }
 
   /**
@@ -106,12 +106,12 @@ export class Table {
    * be at fault.
    */
   witnessesOf(member: Member): number {
-    const there =
+    const live =
       this.rings === undefined
-        ? this.members.filter((other) => other !== member && other.isThere)
-        : [...this.around(member, (other) => other.isThere)]
-    const near = there.filter((other) => member.isFar || !other.isFar)
-    return near.length < 2 ? there.length : near.length
+        ? this.members.filter((other) => other !== member && other.isLive)
+        : [...this.around(member, (other) => other.isLive)]
+    const near = live.filter((other) => member.isFar || !other.isFar)
+    return near.length < 2 ? live.length : near.length
   }
 
   /**
@@ -127,7 +127,7 @@ export class Table {
         : this.around(
             this.self,
             () => true,
-            this.around(this.self, (other) => other.isThere),
+            this.around(this.self, (other) => other.isLive),
           )
     if (found.size === this.neighbours.length && this.neighbours.every((member) => found.has(member)))
       return false
@@ -149,8 +149,8 @@ export class Table {
 
   /** Starts the timer after which a dead or departed member is forgotten, or cancels it if the member is back. */
   private updateTombstone(member: Member): void {
-    if (member.isThere) {
-      if (member.tombstone !== undefined) this.context.agenda.cancel(member.tombstone)
+    if (member.isLive) {
+      if (member.tombstone !== undefined) this.context.timers.cancel(member.tombstone)
       return
     }
     member.tombstone ??= new Timer(() => {
@@ -170,10 +170,10 @@ export class Table {
   }
 
   private remove(member: Member): void {
-    this.endDoubt(member)
-    if (member.tombstone !== undefined) this.context.agenda.cancel(member.tombstone)
+    this.endSuspicion(member)
+    if (member.tombstone !== undefined) this.context.timers.cancel(member.tombstone)
     this.hash.remove(member)
-    this.thereCount -= Number(member.isThere)
+    this.liveCount -= Number(member.isLive)
     this.rows.delete(member.peer)
     this.announce(member, member.isForgotten ? 'unseen' : member.status, undefined, 'roster')
   }
@@ -190,7 +190,7 @@ export class Table {
   }
 }
 
-const isDoubt = (status: MemberStatus): boolean => status === 'suspect' || status === 'alive'
+const keepsSuspicion = (status: MemberStatus): boolean => status === 'suspect' || status === 'alive'
 
 /** Resets the state that belongs to the member's previous generation. */
 function startGeneration(member: Member): void {

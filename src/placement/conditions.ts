@@ -19,17 +19,19 @@ export function describeRequiredChanges(
   const isAboutDevices = against.some((reason) => GPU_HELD_REASONS.has(reason))
   const known = {
     ...generalConditions(candidate.nodeId),
-    ...lacking(task, candidate),
+    ...taskConditions(task, candidate),
     ...capacityConditions(task, candidate),
   }
   const conditions = against.flatMap((reason) =>
     GPU_HELD_REASONS.has(reason) ? [] : (known[reason] ?? reason),
   )
-  return isAboutDevices ? [...conditions, ...freeing(task, candidate.machine?.gpus ?? [])] : conditions
+  return isAboutDevices
+    ? [...conditions, ...describeGpusToFree(task, candidate.machine?.gpus ?? [])]
+    : conditions
 }
 
 /** Conditions that compare the needs of the task with the machine. */
-function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reason, string>> {
+function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Record<Reason, string>> {
   const { resources } = task
   const { nodeId: node, machine, reservedFor, sleep } = candidate
   const { gpus = [], driver, cuda, labels = [] } = machine ?? {}
@@ -107,7 +109,7 @@ const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
 })
 
 /** Describes which GPUs must be freed for the task to fit, the easiest first. */
-function freeing({ resources }: PlacementTask, gpus: readonly Device[]): readonly string[] {
+function describeGpusToFree({ resources }: PlacementTask, gpus: readonly Device[]): readonly string[] {
   const conditions: string[] = []
   let devices = filterAcceptedGpus(resources, gpus).filter(
     ({ memoryMib }) => memoryMib >= (resources.min_vram_mib ?? 0),
@@ -117,7 +119,7 @@ function freeing({ resources }: PlacementTask, gpus: readonly Device[]): readonl
     .toSorted((one, other) => EFFORT[one.state] - EFFORT[other.state] || other.freeMib - one.freeMib)
   for (const device of held) {
     if (chooseGpusForTask(resources, devices) !== undefined) break
-    conditions.push(freeingOf(device, resources.min_vram_mib ?? 0))
+    conditions.push(describeGpuToFree(device, resources.min_vram_mib ?? 0))
     const freed = { ...device, state: 'free', freeMib: device.memoryMib } as const
     devices = devices.map((one) => (one === device ? freed : one))
   }
@@ -135,7 +137,7 @@ const EFFORT = {
   withheld: 5,
 } as const
 
-function freeingOf(device: Device, vram: number): string {
+function describeGpuToFree(device: Device, vram: number): string {
   const { state, freeMib, heldBy } = device
   const name = nameOf(device)
   const holder = heldBy === undefined ? '' : ` by ${holderText(device, heldBy)}`

@@ -19,7 +19,7 @@ export function findObjections(
   if (task.on !== undefined && candidate.nodeId !== task.on) found.push('not_requested_node')
   // Further objections are irrelevant for a node that cannot run commands.
   if (candidate.runsNoCommands) return [...found, 'worker_runs_no_commands']
-  if (task.group !== undefined) objectToMember(found, task.group.on, candidate)
+  if (task.group !== undefined) objectToGroupRank(found, task.group.on, candidate)
   if (policy.exclude.has(candidate.peer)) found.push('worker_tried_before')
   if (candidate.barredBy !== undefined) found.push(candidate.barredBy)
   const isNamed = (task.on ?? task.group?.on) !== undefined
@@ -30,7 +30,7 @@ export function findObjections(
   if (candidate.isSubmitter) found.push('worker_is_submitter')
   if (task.adminsOnly === true && candidate.hasWorkerRole === true) found.push('worker_not_trusted')
   const isOwn = policy.author === undefined ? isAtHome : candidate.peer === policy.author
-  if (!isOwn) objectToWay(found, task, candidate, policy)
+  if (!isOwn) objectToRemoteWork(found, task, candidate, policy)
   if (!candidate.self) objectToWorker(found, candidate)
   if ((!isOwn || policy.sparesHome === true) && refusesOthers(candidate)) found.push('worker_refuses_remote')
   if (!candidate.self) {
@@ -41,7 +41,7 @@ export function findObjections(
       found.push('terminals_missing')
     if (task.hasFiles && candidate.machine !== undefined && !candidate.takesFiles) found.push('files_missing')
     if (task.hasSecrets === true) objectToSecrets(found, candidate, isNamed)
-    if (candidate.hasUnreliableClock === true && mayLeave(task, candidate, policy))
+    if (candidate.hasUnreliableClock === true && mayMoveElsewhere(task, candidate, policy))
       found.push('clock_unreliable')
   }
   if (task.rejected?.has(candidate.peer)) found.push('option_unmet')
@@ -51,7 +51,7 @@ export function findObjections(
   return found
 }
 
-const mayLeave = ({ moves }: PlacementTask, candidate: Candidate, policy: PlacementPolicy): boolean =>
+const mayMoveElsewhere = ({ moves }: PlacementTask, candidate: Candidate, policy: PlacementPolicy): boolean =>
   policy.onlyMachine !== candidate.peer &&
   (moves === 'always' || (moves === 'unless-bound' && candidate.needsLeases === true))
 
@@ -60,13 +60,13 @@ function objectToSecrets(found: Reason[], candidate: Candidate, isNamed: boolean
   if (candidate.surface === 'cloud' && !isNamed) found.push('secrets_stay_home')
 }
 
-function objectToMember(found: Reason[], on: readonly string[] | undefined, candidate: Candidate): void {
+function objectToGroupRank(found: Reason[], on: readonly string[] | undefined, candidate: Candidate): void {
   if (on?.includes(candidate.nodeId) === false) found.push('not_requested_node')
   if (candidate.machine !== undefined && candidate.joinsGroups !== true) found.push('groups_missing')
 }
 
 /** Checks the settings of this node, and whether this kind of work may use the connection. */
-function objectToWay(
+function objectToRemoteWork(
   found: Reason[],
   { workType, on, group, isOutsideCanary }: PlacementTask,
   { surface, nodeId }: Candidate,

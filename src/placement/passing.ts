@@ -17,7 +17,7 @@ export const GPU_HELD_REASONS: ReadonlySet<Reason> = new Set<Reason>([
   'gpu_unreadable',
 ])
 
-const PASSING: ReadonlySet<Reason> = new Set<Reason>([
+const TRANSIENT_REASONS: ReadonlySet<Reason> = new Set<Reason>([
   'worker_tried_before',
   'maintenance',
   'worker_suspect',
@@ -35,4 +35,4 @@ const PASSING: ReadonlySet<Reason> = new Set<Reason>([
   'engine_down',
 ])
 
-export const isTransientReason = (reason: Reason): boolean => PASSING.has(reason)
+export const isTransientReason = (reason: Reason): boolean => TRANSIENT_REASONS.has(reason)

@@ -35,7 +35,7 @@ export function choose(
   if (task.group !== undefined) return chooseGroup(task, candidates, given)
   const policy = policyFor(task, candidates, given)
   let best: RankedCandidate | undefined
-  let nearest: Obstructed | undefined
+  let nearest: BlockedCandidate | undefined
   let selves = 0
   for (const candidate of candidates) {
     if (candidate.self) selves += 1
@@ -44,8 +44,8 @@ export function choose(
       const ranked = { candidate, points: pointsOf(scoreOf(task, candidate, policy)) }
       if (best === undefined || comparePreference(task, ranked, best) < 0) best = ranked
     } else if (best === undefined && against.every(isTransientReason)) {
-      const obstructed = { candidate, against }
-      if (nearest === undefined || compareDistance(obstructed, nearest) < 0) nearest = obstructed
+      const blocked = { candidate, against }
+      if (nearest === undefined || compareDistance(blocked, nearest) < 0) nearest = blocked
     }
   }
   assert(selves === 1, 'one candidate is this node')
@@ -131,13 +131,13 @@ function verdictOn(
 }
 
 /** A node that could run the task if all reasons against it went away by themselves. */
-interface Obstructed {
+interface BlockedCandidate {
   readonly candidate: Candidate
   readonly against: readonly Reason[]
 }
 
 /** The node with the fewest reasons against it is the nearest. */
-function compareDistance(one: Obstructed, other: Obstructed): number {
+function compareDistance(one: BlockedCandidate, other: BlockedCandidate): number {
   return one.against.length - other.against.length || (one.candidate.nodeId < other.candidate.nodeId ? -1 : 1)
 }
 

@@ -47,20 +47,24 @@ export function placeWaiting(
   shares: ReadonlyMap<string, SessionShare>,
 ): { readonly turns: readonly Turn[]; readonly reserved: ReadonlyMap<PeerId, TaskId> } {
   const nodes = [...candidates]
-  const got = new Map(shares)
+  const currentShares = new Map(shares)
   let turn = Math.max(0, ...Array.from(shares.values(), ({ lastTurn }) => lastTurn))
-  const lines = linesOf(waiting)
+  const queues = groupIntoQueues(waiting)
   const turns: Turn[] = []
   const reserved = new Map<PeerId, TaskId>()
-  for (let line = firstOf(lines, got); line !== undefined; line = firstOf(lines, got)) {
-    const next = present(line.pop(), 'the first of a line')
-    if (line.length === 0) lines.delete(line)
+  for (
+    let queue = nextQueue(queues, currentShares);
+    queue !== undefined;
+    queue = nextQueue(queues, currentShares)
+  ) {
+    const next = present(queue.pop(), 'the first of a line')
+    if (queue.length === 0) queues.delete(queue)
     const { task, session, exclude, waitedMs } = next
     const choice = choose(task, nodes, { ...policy, exclude })
     turns.push({ waiting: next, choice })
     if (choice.surface !== 'none') {
-      const { atWork } = got.get(session) ?? NOTHING
-      got.set(session, {
+      const { atWork } = currentShares.get(session) ?? NO_SHARE
+      currentShares.set(session, {
         atWork: atWork + fairShareWeightOf(task) * (task.group?.size ?? 1),
         lastTurn: ++turn,
       })
@@ -111,27 +115,38 @@ export function withGpusOf(node: Candidate, { resources }: PlacementTask): Candi
   return { ...node, runningTasks, machine: { ...machine, gpus } }
 }
 
-const NOTHING: SessionShare = { atWork: 0, lastTurn: 0 }
+const NO_SHARE: SessionShare = { atWork: 0, lastTurn: 0 }
 
 /** Waiting tasks of one session and priority. The list is never empty, and the oldest task is at its end. */
-type Line = TaskAwaitingPlacement[]
+type Queue = TaskAwaitingPlacement[]
 
-function linesOf(waiting: readonly TaskAwaitingPlacement[]): Set<Line> {
-  const lines = Map.groupBy(waiting, ({ priority, session }) => `${priority} ${session}`)
-  for (const line of lines.values()) line.sort((one, other) => compareAges(other, one))
-  return new Set(lines.values())
+function groupIntoQueues(waiting: readonly TaskAwaitingPlacement[]): Set<Queue> {
+  const queues = Map.groupBy(waiting, ({ priority, session }) => `${priority} ${session}`)
+  for (const queue of queues.values()) queue.sort((one, other) => compareAges(other, one))
+  return new Set(queues.values())
 }
 
 /** The queue whose oldest task is placed next. */
-function firstOf(lines: ReadonlySet<Line>, got: ReadonlyMap<string, SessionShare>): Line | undefined {
-  let first: Line | undefined
-  for (const line of lines) if (first === undefined || compareTurns(line, first, got) < 0) first = line
+function nextQueue(
+  queues: ReadonlySet<Queue>,
+  currentShares: ReadonlyMap<string, SessionShare>,
+): Queue | undefined {
+  let first: Queue | undefined
+  for (const queue of queues)
+    if (first === undefined || compareTurns(queue, first, currentShares) < 0) first = queue
   return first
 }
 
-function compareTurns(line: Line, otherLine: Line, got: ReadonlyMap<string, SessionShare>): number {
-  const [one, other] = [present(line.at(-1), 'a task'), present(otherLine.at(-1), 'a task')]
-  const [own, others] = [got.get(one.session) ?? NOTHING, got.get(other.session) ?? NOTHING]
+function compareTurns(
+  queue: Queue,
+  otherQueue: Queue,
+  currentShares: ReadonlyMap<string, SessionShare>,
+): number {
+  const [one, other] = [present(queue.at(-1), 'a task'), present(otherQueue.at(-1), 'a task')]
+  const [own, others] = [
+    currentShares.get(one.session) ?? NO_SHARE,
+    currentShares.get(other.session) ?? NO_SHARE,
+  ]
   return (
     other.priority - one.priority ||
     own.atWork - others.atWork ||

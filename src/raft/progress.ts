@@ -66,7 +66,7 @@ export class Progress implements ProgressView {
   /** In `probe` mode: a probe is in flight. */
   private waiting = false
   /** The last entries, or the snapshot, were not acknowledged in time. An empty append asks whether they arrived. */
-  private doubted = false
+  private isAckOverdue = false
   /** In `snapshot` mode: the last index and term of the in-flight snapshot; absent until the driver provides one. */
   private snapshotEnd: LogEnd | undefined
   /** The newest commit index in an append that the follower may have received. */
@@ -96,12 +96,12 @@ export class Progress implements ProgressView {
 
   /** Chooses the next message. A snapshot is expensive, so none is made for a silent follower. */
   next({ baseIndex, lastIndex, commitIndex }: LogMarks): NextMessage {
-    if (this.mode === 'snapshot') return this.doubted && !this.wantsSnapshot ? 'append' : 'nothing'
+    if (this.mode === 'snapshot') return this.isAckOverdue && !this.wantsSnapshot ? 'append' : 'nothing'
     if (this.mode === 'probe' && this.waiting) return 'nothing'
     if (this.nextIndex <= baseIndex) return this.active ? 'snapshot' : 'nothing'
     const tellsCommit =
       this.commitSent < commitIndex && (this.rules.commitUpdate === 'at-once' || this.isCommitUpdateDue)
-    const isDue = this.mode === 'probe' || this.doubted || tellsCommit
+    const isDue = this.mode === 'probe' || this.isAckOverdue || tellsCommit
     return isDue || this.mayCarryEntries(lastIndex) ? 'append' : 'nothing'
   }
 
@@ -135,7 +135,7 @@ export class Progress implements ProgressView {
   sent(entryCount: number, bytes: number, commitIndex: LogIndex): void {
     this.commitSent = commitIndex
     this.isCommitUpdateDue = false
-    this.doubted = false
+    this.isAckOverdue = false
     if (this.mode === 'probe') {
       this.waiting = true
       return
@@ -156,7 +156,7 @@ export class Progress implements ProgressView {
   /** Records that the requested snapshot was sent. */
   snapshotSent(end: LogEnd): void {
     this.snapshotEnd = end
-    this.doubted = false
+    this.isAckOverdue = false
   }
 
   /**
@@ -219,7 +219,7 @@ export class Progress implements ProgressView {
   answeredHeartbeat(lastIndex: LogIndex, round: number): void {
     this.answeredRound = Math.max(this.answeredRound, round)
     this.waiting = false
-    if (this.matchIndex < lastIndex) this.doubted = true
+    if (this.matchIndex < lastIndex) this.isAckOverdue = true
   }
 
   private becomeProbe(nextIndex: LogIndex): void {

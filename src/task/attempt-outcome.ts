@@ -141,18 +141,18 @@ export class AttemptOutcome {
     if (recorder.record.cancelRequested && outcome.quiet) return recorder.cancelled()
     if (attempt.needsReport) return this.endsUnproven(outcome)
     this.recordHowItEnded(outcome)
-    const isAfterSleep = this.sleepBehind(outcome) !== undefined
+    const isAfterSleep = this.describeSleep(outcome) !== undefined
     recorder.update(countStop(recorder.record, outcome, isAfterSleep))
     // The task's files or image were still being transferred, so the command has not started.
     const { work, demand } = recorder.record
     const isUnbegun =
       (filesOf(work) ?? demand.resources?.image) !== undefined && !attempt.current.started && outcome.quiet
     if (isUnbegun && mayStartNewAttempt(recorder.record))
-      return this.parts.place({ detail: this.hadToStop(outcome) })
-    if (attempt.isAtHome) return this.endedAtHome(outcome)
+      return this.parts.place({ detail: this.describeStop(outcome) })
+    if (attempt.isAtHome) return this.onLocalEnd(outcome)
     if (outcome.cause === 'submitter-lost' && outcome.quiet && this.wasRestarted)
-      return recorder.finish('failed', { reason: 'submitter_restarted', error: this.hadToStop(outcome) })
-    fallback.begin(isAfterSleep ? 'machine_slept' : reasonOfEnd(outcome.cause), this.hadToStop(outcome))
+      return recorder.finish('failed', { reason: 'submitter_restarted', error: this.describeStop(outcome) })
+    fallback.begin(isAfterSleep ? 'machine_slept' : reasonOfEnd(outcome.cause), this.describeStop(outcome))
   }
 
   private recordHowItEnded({ cause, quiet }: Outcome): void {
@@ -170,17 +170,17 @@ export class AttemptOutcome {
     const { recorder, attempt } = this.parts
     recorder.update({ outcome })
     attempt.change({ outcome: undefined })
-    const error = this.hadToStop(outcome)
+    const error = this.describeStop(outcome)
     if (recorder.record.cancelRequested) return recorder.cancelled(error)
     recorder.finish('failed', { reason: attempt.isAtHome ? 'local_execution_ended' : 'worker_lost', error })
   }
 
   /** A detached task continues after its node restarted or had to stop the execution. */
-  private endedAtHome(outcome: Outcome): void {
+  private onLocalEnd(outcome: Outcome): void {
     const { recorder, fallback, place } = this.parts
     const { attached } = recorder.record
     const mayGoOn = mayStartNewAttempt(recorder.record)
-    const detail = this.hadToStop(outcome)
+    const detail = this.describeStop(outcome)
     // This holds for a cancelled task too: no end is reported while something may still execute.
     if (!outcome.quiet) return fallback.begin('local_execution_ended', detail)
     // A late lease renewal or a killed guardian is not the fault of the task or its client, so the task may run again.
@@ -191,15 +191,15 @@ export class AttemptOutcome {
     recorder.finish('failed', { reason, error: detail })
   }
 
-  private hadToStop(outcome: Outcome): string {
+  private describeStop(outcome: Outcome): string {
     const { attempt, recorder } = this.parts
     const { cause, error = cause } = outcome
-    const slept = this.sleepBehind(outcome)
+    const slept = this.describeSleep(outcome)
     const stopped = `${attempt.current.nodeId} had to stop: ${error}${explainNoRestart(recorder.record, outcome)}`
     return slept === undefined ? stopped : `${slept}: ${stopped}`
   }
 
-  private sleepBehind(outcome: Outcome): string | undefined {
+  private describeSleep(outcome: Outcome): string | undefined {
     const { attempt, recorder } = this.parts
     return describeSleepCause(
       outcome,

@@ -49,7 +49,7 @@ export class FallbackWait {
     this.attempt.giveUp()
     this.recorder.update({ error: detail })
     this.recorder.enter('fallback', { reason, detail })
-    if (!this.attempt.mayExecute && this.endsHere()) return
+    if (!this.attempt.mayExecute && this.endsOrIsPlacedAgain()) return
     if (wasWaiting && this.hasAsked) return
     this.isAuthorityAway = false
     this.goOn()
@@ -73,7 +73,8 @@ export class FallbackWait {
     if (this.attempt.outlivesLease)
       return this.recorder.do({ type: 'take-back-lease', leaseId: lease.leaseId })
     this.attempt.markTerminated()
-    if (this.endsHere()) return this.recorder.do({ type: 'take-back-lease', leaseId: lease.leaseId })
+    if (this.endsOrIsPlacedAgain())
+      return this.recorder.do({ type: 'take-back-lease', leaseId: lease.leaseId })
     this.attempt.begin(this.home.peer, this.home.nodeId)
     this.attempt.leased(lease, binding)
     this.attempt.offer({})
@@ -109,7 +110,7 @@ export class FallbackWait {
   /** No new request is needed here: the driver also sees the expiry and retries its lease request at once. */
   leaseExpired(): void {
     this.attempt.markTerminated()
-    this.endsHere()
+    this.endsOrIsPlacedAgain()
   }
 
   /** The lease that this node granted the worker has expired. After a cancel this can precede giving up the attempt, because renewals go unanswered. */
@@ -117,7 +118,7 @@ export class FallbackWait {
     const isAwaited = this.isWaiting || this.recorder.record.cancelRequested
     if (!isAwaited || !this.attempt.isTerminated) return
     this.attempt.markTerminated()
-    if (this.endsHere()) return
+    if (this.endsOrIsPlacedAgain()) return
     if (!this.hasAsked) return this.goOn()
     // As long as the authority answers, the task waits for its lease.
     if (this.isAuthorityAway) this.runWithoutLease('it does not answer')
@@ -125,7 +126,7 @@ export class FallbackWait {
 
   private runWithoutLease(detail: string, unleased?: UnleasedAttemptTerms): void {
     this.attempt.markTerminated()
-    if (this.endsHere()) return
+    if (this.endsOrIsPlacedAgain()) return
     this.attempt.begin(this.home.peer, this.home.nodeId)
     if (unleased !== undefined) this.attempt.unleased(unleased)
     this.attempt.offer({ detail: `without a lease, because no other node can run the task: ${detail}` })
@@ -135,7 +136,7 @@ export class FallbackWait {
    * Called when no node executes the attempt.
    * @returns `false` when the task is to run on this node; otherwise it has ended or is being placed again.
    */
-  private endsHere(): boolean {
+  private endsOrIsPlacedAgain(): boolean {
     const { record } = this.recorder
     const { cancelRequested, fallback, refusedBy, reason, error, on } = record
     if (cancelRequested) {

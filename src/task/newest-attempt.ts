@@ -67,7 +67,7 @@ export class NewestAttempt {
    */
   private spanEndsAt: BootMs | undefined
   /** The offer is to be repeated on the next contact, because this node restarted or the worker was unreachable. */
-  private isReaching = false
+  private mustRepeatOffer = false
   private wasRepeated = false
   /** The worker has the binding from the offer, or has confirmed it. */
   private knowsBinding = false
@@ -137,7 +137,7 @@ export class NewestAttempt {
   begin(peer: PeerId, nodeId: NodeId): void {
     archiveAttempt(this.recorder)
     this.wasRepeated = false
-    this.isReaching = false
+    this.mustRepeatOffer = false
     this.set(newAttempt(peer, nodeId, outputEndOf(this.recorder.record)))
   }
 
@@ -267,11 +267,11 @@ export class NewestAttempt {
 
   /** A worker that has lost the attempt reports that only in response to a repeated offer. */
   offerAgainOnContact(): void {
-    this.isReaching = true
+    this.mustRepeatOffer = true
   }
 
   giveUp(): void {
-    this.isReaching = false
+    this.mustRepeatOffer = false
   }
 
   /**
@@ -280,11 +280,11 @@ export class NewestAttempt {
    */
   repeat(): void {
     if (!this.isWanted) this.sendCancel()
-    else if (this.isReaching) {
+    else if (this.mustRepeatOffer) {
       this.wasRepeated = true
       this.sendEnvelope()
     }
-    this.isReaching = false
+    this.mustRepeatOffer = false
   }
 
   /** Sent as an answer to the worker, or repeated because it may have missed the first one. */

@@ -84,7 +84,7 @@ export class OfferedTask {
       case 'bound':
         return this.onBound()
       case 'unrenewed':
-        if (this.current.state === 'running') this.sayStarted({ unrenewed: true })
+        if (this.current.state === 'running') this.reportStarted({ unrenewed: true })
         return
       case 'stop':
         return this.onStop(event.cause)
@@ -112,7 +112,7 @@ export class OfferedTask {
     else if (state === 'new') {
       this.become('starting', isJournalledFirst(this.current) ? 'journal' : 'note')
       this.effects.push({ type: 'execute' })
-    } else if (state !== 'finished') this.sayStarted()
+    } else if (state !== 'finished') this.reportStarted()
   }
 
   private onStarted(pid: number): void {
@@ -120,7 +120,7 @@ export class OfferedTask {
     this.current = { ...this.current, starts: 1, pid }
     this.enter('start')
     this.become(this.current.state === 'ending' ? 'ending' : 'running', 'note')
-    this.sayStarted()
+    this.reportStarted()
   }
 
   private onBound(): void {
@@ -128,13 +128,13 @@ export class OfferedTask {
     if (state !== 'starting' && state !== 'running') return
     this.current = { ...this.current, isBound: true }
     this.effects.push({ type: 'bind' })
-    this.sayStarted()
+    this.reportStarted()
   }
 
   /** A submitter that was restarted or gave the attempt up answers `started` with a cancel. */
   private repeat(): void {
     const { state } = this.current
-    if (state === 'running' || state === 'ending') this.sayStarted()
+    if (state === 'running' || state === 'ending') this.reportStarted()
     else if (state === 'ended') this.report()
   }
 
@@ -270,7 +270,7 @@ export class OfferedTask {
     this.effects.push({ type: 'report', message })
   }
 
-  private sayStarted(more: { readonly unrenewed?: true } = {}): void {
+  private reportStarted(more: { readonly unrenewed?: true } = {}): void {
     const { pid, isBound, runs } = this.current
     if (pid === undefined) return
     const start = runs.find(({ state }) => state === 'start')

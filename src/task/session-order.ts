@@ -14,10 +14,10 @@ export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
   if (older.demand.session !== newer.demand.session) return false
   if (newer.demand.queue === 'interrupt') return true
   const isWaiting = !isPastPlacement(older) && older.starts === 0 && !isHeld(older)
-  return newer.demand.queue === 'collect' && isWaiting && wishOf(older) === wishOf(newer)
+  return newer.demand.queue === 'collect' && isWaiting && requestKeyOf(older) === requestKeyOf(newer)
 }
 
-function wishOf({ work, on, folder, group, demand }: TaskRecord): string {
+function requestKeyOf({ work, on, folder, group, demand }: TaskRecord): string {
   const does =
     'command' in work
       ? [work.command.argv, work.command.cwd, work.command.env, work.command.secrets]

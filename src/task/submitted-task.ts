@@ -47,7 +47,7 @@ import { isGroupRankWork, membershipOf } from './work.ts'
 const PLACEMENTS_MAX = 3
 
 /** Refusals of a worker that is stopping, has restarted, or is busy. */
-const PASSING_REFUSALS: ReadonlySet<string> = new Set<Reason>([
+const TRANSIENT_REFUSALS: ReadonlySet<string> = new Set<Reason>([
   'worker_full',
   'lease_expired',
   'attempt_running',
@@ -315,7 +315,7 @@ export class SubmittedTask {
       case 'remote_task_input_read':
         return this.attempt.readInput(message.bytes)
       case 'remote_task_files':
-        return this.onFilesGoing(message)
+        return this.onUploadProgress(message)
       case 'remote_task_result':
         return this.outcome.take(message) ? undefined : takeLateMessage(this.recorder, from, message)
       case 'remote_task_bind':
@@ -347,7 +347,7 @@ export class SubmittedTask {
     const isFirst = state === 'offered' && !this.attempt.isOfferedAnew
     // A worker journals an attempt that is bound by its offer before it starts the command.
     const isUnbegun = isFirst || (!started && !attached && bound === 'named_node')
-    if (this.endsHere(isUnbegun)) return
+    if (this.giveUpUnexecuted(isUnbegun)) return
     if (isUnbegun && isShortage(detail)) return this.waitInLine(detail)
     const isHome = this.attempt.isAtHome && !this.isPlacedAnew
     const mayTryAgain = isHome && !attached && mayStartNewAttempt(this.record)
@@ -365,7 +365,7 @@ export class SubmittedTask {
     const { on, demand } = this.record
     // The leader and the worker may learn that maintenance started or ended earlier or later than this node.
     if (refusal === 'maintenance') return on !== undefined && demand.noWait !== true
-    return PASSING_REFUSALS.has(refusal) && waitsForRequestedNode(this.record)
+    return TRANSIENT_REFUSALS.has(refusal) && waitsForRequestedNode(this.record)
   }
 
   /** Another task took the cores or memory first, so this refusal does not count against the attempt limit. */
@@ -379,7 +379,7 @@ export class SubmittedTask {
    * No node executes the attempt or will begin it under this lease, so the lease is given back.
    * @returns whether that ends the task.
    */
-  private endsHere(isUnbegun: boolean): boolean {
+  private giveUpUnexecuted(isUnbegun: boolean): boolean {
     const { leaseId } = this.attempt.current
     if (isUnbegun) this.attempt.change({ isUnbegun })
     this.attempt.markTerminated()
@@ -416,7 +416,7 @@ export class SubmittedTask {
     this.attempt.giveInput()
   }
 
-  private onFilesGoing({ files, filesTotal, bytes, bytesTotal, pull }: TaskFilesMessage): void {
+  private onUploadProgress({ files, filesTotal, bytes, bytesTotal, pull }: TaskFilesMessage): void {
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
     if (pull !== undefined) return this.recorder.do({ type: 'pulling', pull })
     this.recorder.do({ type: 'files-going', progress: { files, filesTotal, bytes, bytesTotal } })
@@ -452,7 +452,7 @@ export class SubmittedTask {
     const { attempt } = this.record
     if (attempt?.mayExecute !== true || !isSameAttempt(attempt, of)) return
     if (this.attempt.isOfferedAnew) return this.onPeerLost(attempt.peer)
-    if (!this.endsHere(true)) this.lost('worker_lost', `${attempt.nodeId} could not be reached`)
+    if (!this.giveUpUnexecuted(true)) this.lost('worker_lost', `${attempt.nodeId} could not be reached`)
   }
 
   // Cancel, restart, end

@@ -112,15 +112,15 @@ function memberEnded(
   const { folder } = recorder.record
   const failed = isCompleted ? before.failed : addToRanges(before.failed, index)
   recorder.update({
-    array: { ...before, open, failed, ...(usage && { usage: together(usage, before.usage) }) },
+    array: { ...before, open, failed, ...(usage && { usage: sumUsage(usage, before.usage) }) },
   })
   if (folder && home && node) recorder.update({ folder: addMemberDownload(folder, node, home) })
   recorder.mustWrite()
   const line = before.lines === undefined ? '' : ` ${JSON.stringify(arrayMemberLabelAt(before, position))}`
-  print(recorder, `${index}${line}: ${how}${besideText(home)}`)
+  print(recorder, `${index}${line}: ${how}${describeConflicts(home)}`)
 }
 
-function together(one: Usage, other: Usage = { cpuMs: 0 }): Usage {
+function sumUsage(one: Usage, other: Usage = { cpuMs: 0 }): Usage {
   const higher = (peak: keyof Usage): number | undefined =>
     Math.max(one[peak] ?? 0, other[peak] ?? 0) || undefined
   return {
@@ -150,7 +150,7 @@ function end(recorder: TaskRecorder, array: TaskArray): void {
     })
 }
 
-function besideText(home: DownloadState | undefined): string {
+function describeConflicts(home: DownloadState | undefined): string {
   const [first, ...others] = home?.beside ?? []
   if (first === undefined) return ''
   return `; its ${first.path} was saved as ${first.as}${others.length === 0 ? '' : `, with ${others.length} more conflicts`}`

@@ -96,7 +96,7 @@ function conclude(recorder: TaskRecorder, members: readonly TaskRecord[]): void 
   recorder.update({
     starts: members.reduce((sum, { starts }) => sum + starts, 0),
     outcome: outcome && { ...outcome, quiet, files: undefined, left: undefined },
-    folder: folder && { ...folder, home: homeOf(members) },
+    folder: folder && { ...folder, home: downloadStateOf(members) },
   })
   const problems = inOrder.flatMap((member) => problemOf(member) ?? [])
   if (!isCompleted && !cancelRequested && problems.length === 0) problems.push(...silentEndOf(members))
@@ -132,7 +132,7 @@ function filesLeftBy({ folder, on, taskId }: TaskRecord): string | undefined {
   return `\`populi files ${taskId} --get\` fetches the files that wait on ${on}`
 }
 
-function homeOf(members: readonly TaskRecord[]): DownloadState | undefined {
+function downloadStateOf(members: readonly TaskRecord[]): DownloadState | undefined {
   const [first, ...others] = members.flatMap(({ folder }) =>
     folder?.home?.state === 'home' ? folder.home : [],
   )
