@@ -156,7 +156,7 @@ export class AuthorityClient {
     this.forwarding.committed()
   }
 
-  /** Stops all retries. */
+  /** Makes pending requests fail with `node.stopping` at their next retry. */
   stop(): void {
     this.stopped = true
   }

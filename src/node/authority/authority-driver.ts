@@ -111,7 +111,7 @@ export class AuthorityDriver {
     })
   }
 
-  /** The node leads and has applied an entry of its term, so its applied state is the agreed one. */
+  /** The node leads and has applied an entry of its term, so its state includes everything that earlier leaders committed. */
   get governs(): boolean {
     return this.governing !== undefined
   }
@@ -140,7 +140,10 @@ export class AuthorityDriver {
     return this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
   }
 
-  /** The first command that needs a feature enables it. Commands that arrive before this is applied enable it again, which has no effect. */
+  /**
+   * The first command that needs a feature enables it. Commands that arrive before the `feature.enable` entry is applied propose a
+   * harmless duplicate.
+   */
   private async enable(feature: string): Promise<void> {
     // A new leader must catch up first: an entry that it has not applied yet may already enable the feature.
     if (!this.governs) throw new CodedError('authority.dropped')
@@ -148,7 +151,7 @@ export class AuthorityDriver {
     await this.proposeOwn({ type: 'feature.enable', feature })
   }
 
-  /** Enables a feature as soon as every machine supports it. For features that change the mesh's automatic behaviour. */
+  /** Enables a feature as soon as every machine supports it. Used for features that change the mesh's automatic behaviour. */
   enableIfKnown(feature: ProtocolFeature): void {
     const { machine, features, logger } = this.init
     if (!this.governs || machine.features().includes(feature) || !features.isKnownToAll(feature)) return

@@ -1,16 +1,16 @@
 /**
- * Sends requests to the leader in batches. Requests made within one event-loop iteration travel in one RPC, and their proposals share one
- * write and one commit at the leader. A batch is sent once all input that arrived with its first request has been handled. Under light
- * load, no request waits.
+ * Sends requests to the leader in batches. Requests made within one event-loop iteration travel in one RPC, and their proposals
+ * share one write and one commit at the leader. A batch is sent once all input that arrived with its first request has been handled.
+ * Under light load, no request waits.
  *
- * With at least `BATCHING_THRESHOLD` requests in flight, a batch waits until it is as large as their number, or until some of them are answered. So
- * the requests form two alternating halves: one is committed while the other accumulates. Each batch costs three machines a message, a
- * write and a wake-up regardless of its size, so fewer batches are faster when the CPU is the bottleneck. (A fixed delay would be too
- * short for a busy machine, or too long for an idle one.)
+ * With at least `BATCHING_THRESHOLD` requests in flight, the next batch waits until it holds as many requests as are in flight, or
+ * until answers arrive. So the requests form two alternating halves: one is committed while the other accumulates. Each batch costs
+ * three machines a message, a write and a wake-up regardless of its size, so fewer batches are faster when the CPU is the
+ * bottleneck. (A fixed delay would be too short for a busy machine, or too long for an idle one.)
  *
- * On the leader itself, the next half is sent as soon as the previous one is committed (`committed`), because building its answers takes
- * the leader about as long as the next half takes the followers. A batch never holds more than half of all requests; otherwise one half
- * would grow to absorb the other.
+ * On the leader itself, the next half is sent as soon as the previous one is committed (`committed`), because building its answers
+ * takes the leader about as long as the next half takes the followers. A batch never holds more than half of all requests; otherwise
+ * one half would grow to absorb the other.
  *
  * A leader answers its own requests without a message, after the same checks as for other nodes.
  */

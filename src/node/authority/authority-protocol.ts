@@ -68,7 +68,7 @@ export const AUTHORITY_VIEW_RPC = peerRequest('authority.view', {
   input: EMPTY_BODY,
   output: reply,
 })
-/** Answered with an index. A node that has applied it can answer linearizable reads from its own state. */
+/** Returns a log index. A node that has applied the log up to this index can answer linearizable reads from its own state. */
 export const READ_INDEX = peerRequest('authority.read', { roles: ADMIN, input: EMPTY_BODY, output: reply })
 /** Sent by a node that has lost its log. The reply confirms that the node was removed from the Raft configuration. */
 export const REJOIN = peerRequest('authority.rejoin', { roles: ALL, input: EMPTY_BODY, output: reply })

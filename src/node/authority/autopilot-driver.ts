@@ -30,7 +30,7 @@ interface AutopilotDriverInit extends Pick<LeaderPlacementInit, 'rpc' | 'member'
   readonly clock: Clock
   readonly logger: Logger
   readonly options: AutopilotOptions
-  /** Whether this node has a connection to the peer, or gets one when it needs it. */
+  /** Whether the peer is connected or can be dialled on demand. */
   readonly isConnected: (peer: PeerId) => boolean
   readonly wishOf: (peer: PeerId) => VoterPreference
   readonly kindOf: (peer: PeerId) => MachineKind
@@ -130,7 +130,7 @@ export class AutopilotDriver {
     const { core, clock, isBarred } = this.init
     const now = clock.now()
     if (now < this.nextStepDownAt || !isBarred(core.status.self)) return
-    // Nothing can be proposed during a transfer, so a failed one must not be repeated at once.
+    // Nothing can be proposed during a transfer, so a failed transfer must not be repeated at once.
     this.nextStepDownAt = now + STEP_DOWN_EVERY_MS
     const successors = this.successors().filter((peer) => !isBarred(peer))
     this.transfer(successors, 'an admin order keeps new work from this node, or its clock is wrong')

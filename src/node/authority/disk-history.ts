@@ -115,7 +115,10 @@ export class DiskHistory {
     return this.rejoining.reason
   }
 
-  /** The address of this node's duplicate, for the node record. The duplicate stops once one peer detects it, so others may never see it. */
+  /**
+   * The address of this node's duplicate, for the node record. The duplicate exits as soon as one peer detects it, so the other peers
+   * may learn of it only from the record.
+   */
   get copyAddress(): readonly string[] | undefined {
     return this.init.clock.now() < this.copyReportedUntil ? this.copy?.addresses.slice(0, 1) : undefined
   }
@@ -131,7 +134,7 @@ export class DiskHistory {
   }
 
   start(): void {
-    // If only a newer version can read the saved state, the node leaves it unchanged and takes no part.
+    // If only a newer version can read the saved state, the node leaves the state unchanged and stays out of Raft.
     if (this.parts.authority.machine.outdatedBy === undefined) this.rejoining.start()
   }
 

@@ -63,7 +63,7 @@ export class FeatureGate {
     else this.reported.set(peer, { ...facts, known: new Set(facts.knows) })
   }
 
-  /** Whether `peer` understands messages and entries that need `feature`. Check this before sending one. */
+  /** Whether `peer` understands messages and entries that need `feature`. Callers must check before they send any. */
   knows(peer: PeerId, feature: string): boolean {
     return this.knownBy(peer).has(feature)
   }
@@ -117,7 +117,7 @@ export class FeatureGate {
     return this.missingAt(peer).length === 0
   }
 
-  /** Whether `peer` can apply the entries. This node may not have applied them yet, so each one is checked. */
+  /** Whether `peer` can apply the entries. Each entry is checked, because `inUse` covers only the entries that this node has applied. */
   canRead(peer: PeerId, entries: readonly Entry[]): boolean {
     if (this.unknownTo(peer).length === 0) return true
     return entries.every(({ kind, data }) => {

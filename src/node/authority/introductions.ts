@@ -1,13 +1,13 @@
 /**
  * Before this node uses Raft with a peer, it asks what the peer remembers of it (ADR 0027).
  *
- * A disk that was replaced by an older copy of itself looks sound, and its node cannot know what it has lost: votes
- * that it gave, entries that it acknowledged. The peers that heard them know. So Raft messages from a peer wait, and
- * none are sent to it, until it has answered. At first they wait until all connected peers have answered, because one
- * peer may know of a vote that must not be given again to another.
+ * A disk that was restored from an older copy is consistent, so the node cannot detect that votes and acknowledged entries are
+ * missing. Only the peers that received them can. So until a peer has answered, its Raft messages are held and none are sent to it.
+ * At startup, all connected peers must answer first, because one peer may remember a vote that this node must not cast again for
+ * another peer.
  *
- * A peer that does not answer in time, or does not know the question, is used all the same. A mesh must be able to
- * elect a leader with a silent machine in it, and waiting does not bring back what no connected peer remembers.
+ * A peer that does not answer in time, or does not support the request, is used anyway. An unresponsive machine must not block
+ * elections, and waiting cannot recover state that no connected peer remembers.
  */
 
 import { type Clock, CodedError, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
@@ -32,7 +32,10 @@ import {
 const ANSWER_MS = 1000
 /** How often to ask a peer whether an older process with this node's identity is still running. */
 const SUCCESSION_POLL_MS = 1000
-/** How long to wait after such a process was reported. It displaces this node's connections, so the next reply may be late. */
+/**
+ * How long to wait after a peer has reported an older process with this node's identity. The older process displaces this node's
+ * connections, so the next reply may be late.
+ */
 const SUCCESSION_MS = 4000
 /** How long to wait for the first peers at startup. Machines on a LAN connect within a second. */
 const FIRST_MEETING_MS = 2000

@@ -1,12 +1,12 @@
 /**
- * What this node remembers about the processes of its peers; `introductions.ts` queries it.
+ * Records the Raft state that each process of a peer has reported. Peers query it when they connect (`introductions.ts`).
  *
- * Each process of a node has a unique name, and sends it on each connection before it uses Raft. The disk state that its messages reveal
- * is stored under that name (`raft/pledges.ts`), in memory at once and on disk a moment later. The next process with the same identity
- * receives the highest state that its predecessors reported.
+ * Each process of a node has a unique name, and sends it on each connection before it uses Raft. The disk state that its messages
+ * reveal is stored under that name (`raft/pledges.ts`), in memory at once and on disk a moment later. The next process with the same
+ * identity receives the highest state that its predecessors reported.
  *
- * If a process reconnects after another one with its identity has connected, the node is running twice: somebody copied its data folder
- * and started both. A delayed message is no proof of that, so the process must confirm its name over the current connection.
+ * If a process reconnects after another one with its identity has connected, the node is running twice: somebody copied its data
+ * folder and started both. A delayed message is no proof of that, so the process must confirm its name over the current connection.
  */
 
 import {
@@ -39,7 +39,7 @@ const META_KEY = 'peer-lives'
 /** Delay before saving. A power cut may lose what peers reported during this time. */
 const SAVE_PAUSE_MS = 1000
 const NAME_MS = 1000
-/** A process that was replaced by another one with its identity connects again within this time, if it still runs. */
+/** A running process reconnects within this time after a duplicate has displaced its connection. */
 const SUCCESSION_MS = 3000
 /** Two processes that started within this time of each other count as simultaneous, and their names break the tie. */
 const TOGETHER_MS = 1000

@@ -1,13 +1,12 @@
 /**
- * Carries out what the Raft core asks for (`src/raft/ready.ts`). The disk, the state machine and the network work at
- * the same time. Messages leave at once, because the core releases none that depends on an unfinished write. At most
- * one write and one apply are under way. Everything that arrives meanwhile is stepped at once and belongs to the next
- * ones (group commit).
+ * Carries out what the Raft core asks for (`src/raft/ready.ts`). The disk, the state machine and the network work at the same time.
+ * Messages leave at once, because the core releases none that depends on an unfinished write. At most one write and one apply are
+ * under way. Everything that arrives meanwhile is stepped at once and goes into the next write or apply (group commit).
  *
  * Proposals and messages within one turn of the event loop make one `Ready`, and one frame per peer.
  *
- * A failed write ends the node's part in consensus for good, because after a failed fsync nobody knows what is on the
- * disk. The same holds for a state machine that cannot apply an entry.
+ * A failed write ends the node's part in consensus for good, because after a failed fsync nobody knows what is on the disk. A
+ * failure to apply an entry is equally fatal.
  */
 import {
   CodedError,
@@ -74,7 +73,7 @@ interface RaftDriverInit {
 }
 
 interface PendingRead {
-  /** Known once the read is confirmed. */
+  /** The read index; `undefined` until a quorum has confirmed the leadership. */
   index: LogIndex | undefined
   readonly resolve: () => void
   readonly reject: (error: CodedError) => void
@@ -193,7 +192,7 @@ export class RaftDriver {
     if (compaction !== undefined) this.run(this.init.compact(compaction))
     if (roleChange !== undefined && roleChange.role !== 'leader') this.sender.forgetAll()
     for (const { id, index } of reads) present(this.reads.get(id), 'a confirmed read').index = index
-    // This includes a leader re-elected in a new term, because it was not the leader in between.
+    // Reads also fail when this node is re-elected in a new term, because it was not the leader in between.
     if (roleChange !== undefined) this.failReads()
     this.settleReads()
     this.provideSnapshots(snapshotsWanted)
@@ -371,7 +370,7 @@ export class RaftDriver {
       // Updating the peer closes its connection, after which the core requests the snapshot again.
       if (!this.init.features.canReadState(peer)) continue
       if (!this.sender.hasCapacity) {
-        // Sent again when the peer answers the next heartbeat.
+        // The snapshot is retried when the peer answers the next heartbeat.
         this.core.snapshotFailed(peer)
         continue
       }

@@ -1,17 +1,17 @@
 /**
- * Drives Raft's clock, in ticks of `tickMs`. A follower that receives heartbeats needs almost none of them. So instead of waking for each
- * tick, it sleeps until the next one that matters, and counts the elapsed ticks when it wakes or steps a message.
+ * Drives Raft's clock, in ticks of `tickMs`. A follower that receives heartbeats has nothing to do on most ticks. So instead of
+ * waking for each tick, it sleeps until the next one that matters, and counts the elapsed ticks when it wakes or steps a message.
  *
- * *A stalled process must not blame its peers for the silence.* Time by which a timer fires late is not counted: a live leader's messages
- * are queued by then, and must be read before it can be presumed dead. A stall is noticed only when the timer fires. So a timer lasts at
- * most half the time until a peer times out (and at least two ticks), which bounds how much of a stall is counted. For the same reason
- * only a timer, never a message, delivers the tick at which a peer times out. Sending a heartbeat times out no peer, so a leader sleeps
- * until the heartbeat is due.
+ * *A stall of this process must not make peers time out.* Time by which a timer fires late is not counted: a live leader's messages
+ * are queued by then, and must be read before it can be presumed dead. A stall is noticed only when the timer fires. So a timer
+ * lasts at most half the time until a peer times out (and at least two ticks), which bounds how much of a stall is counted. For the
+ * same reason only a timer, never a message, delivers the tick at which a peer times out. Sending a heartbeat times out no peer, so
+ * a leader sleeps until the heartbeat is due.
  *
  * A timer that turns out to be too early is reset when it fires, which happens less often than messages arrive.
  *
- * Rejected: a timer per tick (40 wake-ups a second, each 100 µs on a cold core, more than everything else that an idle node does); an
- * adaptive interval without counting (a node that has just received a heartbeat would count time from before it).
+ * Rejected: a timer per tick (40 wake-ups a second, each 100 µs on a cold core, more than everything else that an idle node does);
+ * an adaptive interval without counting (a node that has just received a heartbeat would count time from before it).
  */
 import type { RaftCore } from '../../raft/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'

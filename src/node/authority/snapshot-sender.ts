@@ -1,10 +1,10 @@
 /**
- * Sends snapshots to followers, in chunks over a stream of their own, so that heartbeats do not wait behind them. The
- * transport's queue limits the speed: when it is full, the next chunk waits, and only the snapshot itself is kept here.
+ * Sends snapshots to followers, in chunks over a stream of their own, so that heartbeats do not wait behind them. The transport's
+ * queue limits the speed: when it is full, the next chunk waits, and only the snapshot itself is kept here.
  *
- * The follower reports the installed snapshot like an append, so this class does not learn of success. A transfer fails
- * when the connection closes, when the follower refuses it, or after a silence. A silent follower may have lost its
- * power; if it has not, the snapshot is only sent again.
+ * The follower reports the installed snapshot like an append, so this class does not learn of success. A transfer fails when the
+ * connection closes, when the follower refuses it, or after a timeout. The timeout covers a follower that has lost power. A false
+ * timeout only causes the snapshot to be sent again.
  */
 import { LIMITS, type PeerId } from '../../base/index.ts'
 import type { Scheduler, SendResult, StopTimer } from '../transport/ports.ts'

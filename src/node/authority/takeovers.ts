@@ -57,7 +57,7 @@ interface TakeoversInit {
   readonly config: { readonly leaseTtlMs: number; readonly driftRatio: number }
 }
 
-/** Parts of the node, of which some are created later. */
+/** Other parts of the node. Some are constructed after `Takeovers`. */
 interface Mesh {
   readonly core: RaftCore
   readonly authority: AuthorityDriver
@@ -115,7 +115,7 @@ export class Takeovers {
   }
 
   /**
-   * Called when the machines are expelled. Resolves when there is a leader again.
+   * Runs the takeover after the machines have been expelled. Resolves when there is a leader again.
    * @throws CodedError `authority.no_takeover`, `operation.timeout`, or as `Rpc.request`
    */
   async carryOut({ by, waitMs, silent }: TakeoverPlan): Promise<void> {

@@ -1,16 +1,15 @@
 /**
- * Proves that the GPUs are released, too. After its processes are gone, the driver may still work for an execution: on a
- * device that hangs, it lists a process and its memory long after the kernel has forgotten the process. So at the end
- * of each execution the driver is asked until it lists none of its processes, as long as there is time. If the driver
- * still lists one then, the end is not proven: the lease runs out by itself, and the device is withheld, with the
- * reason shown, until the driver no longer lists the process.
+ * Proves that an ended execution has released its GPUs. On a hung device, the driver lists a process and its memory long after the
+ * kernel has forgotten the process. So at the end of each execution the driver is polled until it lists none of the execution's
+ * processes. If a process is still listed at the deadline, termination is unproven: the lease is left to expire, and the device is
+ * withheld, with the reason shown, until the driver no longer lists the process.
  *
- * One proof costs one probe of a few milliseconds, and nothing on a machine without a driver. A driver that was found
- * silent does not delay the following ends: they count as unproven at once, until it answers.
+ * One proof costs one probe of a few milliseconds, and nothing on a machine without a driver. While the driver is known to be
+ * unresponsive, proofs fail at once instead of waiting for it.
  *
- * Two things are not proven here: memory that the driver charges to no process, and processes behind NVIDIA's MPS,
- * which are listed under the name of the MPS server. In a pid namespace of its own the node proves nothing, because the
- * driver's pids are not those of the namespace.
+ * Two things are not proven here: memory that the driver charges to no process, and processes behind NVIDIA's MPS, which are listed
+ * under the name of the MPS server. In a pid namespace of its own the node proves nothing, because the driver's pids are not those
+ * of the namespace.
  */
 
 import { type BootMs, type Clock, type GpuKind, LIMITS, type Logger, type NodeId } from '../../base/index.ts'
@@ -105,10 +104,7 @@ export class DeviceWatch {
     this.held = new WithheldDevices({ ...init, wall: () => init.clock.wall() })
   }
 
-  /**
-   * Opens the driver, so that the first proof need not wait for that, and continues with the devices that were withheld
-   * before the restart.
-   */
+  /** Opens the driver ahead of the first proof, and rechecks the devices that were withheld before the restart. */
   start(): void {
     this.cancelProbes = this.init.scheduler.every(this.init.pollEveryMs, () => void this.probeAgain())
     void this.probeAgain()
@@ -226,7 +222,7 @@ export class DeviceWatch {
     this.init.onWithheld(undefined)
   }
 
-  /** Also finds a driver that was installed after the node started, and notices one that was removed. */
+  /** The periodic probe. It also finds a driver that was installed after the node started, and notices one that was removed. */
   private async probeAgain(): Promise<void> {
     const wasThere = this.lastState === 'ready' || this.isSilent
     const isWanted = this.init.driver.isThere || wasThere || this.held.list().length > 0

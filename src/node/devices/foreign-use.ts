@@ -1,13 +1,12 @@
 /**
- * The owner comes first: a GPU that the owner's programs use gets no new task. These count:
+ * The owner comes first: a GPU that the owner's programs use gets no new task. Two things count as foreign use:
  *
- * - A program of the owner (`gpu-users.ts`), however little it uses: a notebook that waits for its next cell keeps its
- *   memory there. So does a task that took a device without being given one.
- * - Memory that belongs to no listed program, while no task has the device. WSL2 lists no program of Windows, and a
- *   container none from outside.
+ * - A program of the owner (`gpu-users.ts`), however little it uses: a notebook that waits for its next cell keeps its memory there.
+ *   So does a task that took a device without being given one.
+ * - Memory that belongs to no listed program, while no task has the device. Under WSL2 the driver does not list Windows programs,
+ *   and in a container it does not list the host's programs.
  *
- * The device is free again a while after the last of these has gone, so that no task takes it between two levels of a
- * game or two runs of a notebook.
+ * The device is free again only after a cooldown, so that no task takes it between two levels of a game or two runs of a notebook.
  */
 import { type BootMs, MiB } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'

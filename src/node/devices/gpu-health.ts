@@ -1,18 +1,17 @@
 /**
- * The evidence against a device, and how long it counts. Evidence puts the device into quarantine, where it gets no
- * work. When no evidence was added for a while, the device is on probation: it works again, but new evidence counts for
- * more, so that a device which fails every day is away for longer each time. Its owner can end quarantine and probation
- * (`populi gpus release`).
+ * The evidence against a device, and how long it counts. Evidence puts the device into quarantine, where it gets no work. When no
+ * evidence was added for a while, the device is on probation: it works again, but new evidence counts for more, so that a device
+ * which fails every day is quarantined for longer each time. Its owner can end quarantine and probation (`populi gpus release`).
  *
  * Evidence is:
  * - errors in the device's memory that could not be corrected, because results computed on it are wrong;
- * - a critical error (Xid) for which NVIDIA's catalogue asks for a reset or an inspection of the device. Errors that
- *   programs cause themselves (13, 31, 43, 45, ...) say nothing about the device, nor does 109, which games cause;
+ * - a critical error (Xid) for which NVIDIA's catalogue asks for a reset or an inspection of the device. Errors that programs cause
+ *   themselves (13, 31, 43, 45, ...) say nothing about the device, nor does 109, which games cause;
  * - a slowdown that the hardware itself applies for more than a minute, because of heat or lack of power;
  * - a killed task that the driver did not release in time, when it happens twice.
  *
- * Times are those of the wall clock, because quarantine continues while the machine is off. The class is pure; its
- * owner stores the entries.
+ * Times are those of the wall clock, because quarantine continues while the machine is off. The class does no I/O; `Gpus` stores the
+ * entries.
  */
 import { z } from 'zod'
 import { LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
@@ -88,15 +87,15 @@ export class GpuHealth {
     const entry = this.entries.get(uuid)
     if (entry === undefined) return undefined
     const { evidence, quarantinedUntil, probationUntil } = entry
-    // No quarantine lasts that long, so the entry was made while the clock was wrong.
+    // An entry that ends later than the longest possible quarantine and probation was made while the clock was wrong.
     if (probationUntil - now > this.spanMs * (2 ** DOUBLINGS_MAX + 1)) return undefined
     if (now < quarantinedUntil) return { state: 'quarantined', until: quarantinedUntil, evidence }
     return now < probationUntil ? { state: 'probation', until: probationUntil, evidence } : undefined
   }
 
   /**
-   * Ends quarantine or probation by order of the owner. Evidence from before does not count again. @returns whether
-   * there was any
+   * Ends quarantine or probation by order of the owner. Earlier evidence is discarded.
+   * @returns whether the device was quarantined or on probation.
    */
   release(uuid: string, now: UnixMs): boolean {
     const entry = this.entries.get(uuid)

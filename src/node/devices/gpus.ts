@@ -95,7 +95,7 @@ export class Gpus implements TaskDevices {
     })
   }
 
-  /** Scans once for GPUs that only the operating system lists. It reports no processes for them. */
+  /** Scans once for GPUs that only the operating system lists. Their processes cannot be listed. */
   async start(root: string): Promise<void> {
     this.others = await findSystemGpus({ root })
     this.onChange()

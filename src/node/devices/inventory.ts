@@ -121,7 +121,7 @@ const addressOf = ({ pci, index }: Device): string => readFact(pci)?.address ?? 
 
 export type Variables = Readonly<Record<string, string>>
 
-/** In this order CUDA numbers the devices as NVML does. By default it puts the fastest one first. */
+/** The `CUDA_DEVICE_ORDER` with which CUDA numbers devices as NVML does. By default CUDA puts the fastest device first. */
 const BY_BUS = 'PCI_BUS_ID'
 
 /**

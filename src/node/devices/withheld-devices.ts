@@ -23,7 +23,7 @@ const entrySchema = z.strictObject({
   reason: z.enum(WITHHOLD_REASONS),
   detail: z.string(),
   sinceUnixMs: z.number().transform((value) => value as UnixMs),
-  /** The device is free when the driver lists none of these. */
+  /** The device is free when the driver lists none of these processes. */
   processes: z
     .array(z.strictObject({ pid: z.number().int(), startTicks: z.number().int() }))
     .max(LIMITS.execProcessesToldMax),
@@ -110,7 +110,7 @@ export const withheldView = ({ uuid, reason, detail, sinceUnixMs }: WithheldDevi
   sinceUnixMs,
 })
 
-/** For the record that other nodes see; empty while nothing is withheld. */
+/** The fields for the node record; empty while nothing is withheld. */
 export function withheldFields(withheld: readonly WithheldDevice[]): Pick<NodeRecord, 'gpus_withheld'> {
   if (withheld.length === 0) return {}
   const told = withheld.slice(0, LIMITS.gpuDevicesMax)

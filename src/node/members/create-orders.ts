@@ -8,7 +8,7 @@ import type { MemberRegistry } from './member-registry.ts'
 import type { OrderKeys } from './order-judge.ts'
 import { OrdersDriver, type OrdersDriverInit } from './orders-driver.ts'
 
-/** Creates the driver from the parts of a node. */
+/** Creates the driver of admin orders, and connects it to the node's store and signing key. */
 export function createOrdersDriver(
   init: Omit<OrdersDriverInit, 'scopeId' | 'keys' | 'roster' | 'legacy' | 'rpc' | 'saved' | 'save'> & {
     readonly identity: Pick<Identity, 'scopeId' | 'key'>

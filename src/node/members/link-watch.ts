@@ -31,7 +31,7 @@ interface LinkWatchInit {
 
 export class LinkWatch {
   private readonly init: LinkWatchInit
-  /** Has admitted peers only, so it is no larger than the roster. */
+  /** Holds only admitted peers, so the roster bounds its size. */
   private readonly paths = new Map<PeerId, Paths>()
   private neighbours: ReadonlySet<PeerId> = new Set()
 

@@ -35,7 +35,7 @@ export interface CredentialFacts {
   readonly notAfterUnixMs?: number
   /** The expiry, set only if the invite limited the duration of the membership. */
   readonly endUnixMs?: UnixMs | undefined
-  /** The machine that signed the credential. Absent: the root key did. */
+  /** The machine that signed the credential. Absent if the root key signed it. */
   readonly issuer?: PeerId | undefined
 }
 
@@ -88,9 +88,7 @@ export class MemberRegistry {
     return this.isAdmitted(peer) && !this.toldBy.has(peer)
   }
 
-  /**
-   * What the peer may do, as its own credential says, even if it was expelled. `undefined`: the peer has no credential.
-   */
+  /** The role in the peer's credential, even if the peer was expelled. `undefined`: the peer has no credential. */
   readonly roleOf = (peer: PeerId): Role | undefined => this.facts.get(peer)?.role
 
   /** When the peer's membership expires, if its invite limited the duration. */
@@ -332,9 +330,9 @@ export function noSuchNode(node: string, known: readonly string[]): CodedError {
 type Reporters = ReadonlyMap<PeerId, PeerId>
 
 /**
- * Whether an unconfirmed machine stays in the roster after the peer that reported it is gone (ADR 0047). It stays if that peer left
- * voluntarily, because a worker may know all remaining admins only through that peer. It also stays if the expulsion's validity depends
- * on it, because dropping it would readmit the expelled peer.
+ * Whether an unconfirmed machine stays in the roster after the peer that reported it is gone (ADR 0047). The machine stays if the
+ * reporter left voluntarily, because a worker may know all remaining admins only through the reporter. The machine also stays if
+ * dropping it would void the reporter's expulsion and so readmit the reporter.
  */
 function outlastsReporter(peer: PeerId, reporters: Reporters, expulsions: readonly Expulsion[]): boolean {
   const reporter = reporters.get(peer)

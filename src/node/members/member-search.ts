@@ -98,7 +98,10 @@ export class MemberSearch {
     return matchTailnetMachines(this.tailnet, { name, hostname, hosts })
   }
 
-  /** A machine without an overlay or a proxy cannot dial the peers of Tailscale. */
+  /**
+   * Refreshes `tailnet`. Tailscale is not queried on a machine without an overlay interface or a proxy, which could not dial the
+   * results.
+   */
   async askTailscale(): Promise<void> {
     const { config, onChanged } = this.init
     const mayDial = config.proxy !== undefined || ownInterfaces().some(({ kind }) => kind === 'overlay')

@@ -64,7 +64,6 @@ interface MembershipDriverInit {
   readonly authorityNow: () => UnixMs
   readonly signer: RecordSigner
   readonly links: LinkWatch
-  /** The node's record as it is now. */
   readonly ownRecord: () => NodeRecord
   /** Called with the new record of another member, which may name better addresses than the known ones. */
   readonly onRecord: (peer: PeerId, record: NodeRecord) => void
@@ -245,7 +244,8 @@ export class MembershipDriver {
   }
 
   /**
-   * A timer that fires too early finds nothing due and is set again, which is cheaper than a new timer at each step.
+   * Sets the timer for the core's next deadline. An earlier timer is kept, because waking up early is cheaper than a new timer at each
+   * step.
    */
   private arm(): void {
     const { clock, scheduler } = this.init

@@ -151,7 +151,7 @@ export class OrdersDriver {
   }
 
   /**
-   * The leader calls this before it proposes.
+   * Rejects a command that admin orders or the roster forbid. The leader calls this before each proposal.
    * @throws CodedError as `refuseBarredHolder`, `ExpulsionDuties.refuseEnded` and `MemberRegistry.checkAdmission`
    */
   refuseBarred(from: PeerId, command: ClientCommand, invites: Invites): void {
@@ -376,10 +376,7 @@ export class OrdersDriver {
     }
   }
 
-  /**
-   * One write at a time; orders that arrive during a write are in the next one. Resolves when the current orders are on
-   * disk.
-   */
+  /** One write at a time; orders that arrive during a write go into the next write. Resolves when the current orders are on disk. */
   private save(): Promise<void> {
     if (this.nextSave !== undefined) return this.nextSave
     const write = (): Promise<void> => {

@@ -178,7 +178,10 @@ export class ExpulsionCommands {
       .filter(({ self, peer }) => !self && !subjects.includes(peer) && !orders.adminState(peer).isRetired)
   }
 
-  /** What the expulsion affects. Must be called before the expulsion, which ends tasks and invites at once. */
+  /**
+   * The tasks, invites, leases and orders that the expulsion affects. Must be called before the expulsion, which ends tasks and
+   * invites at once.
+   */
   private effectsOf(
     subjects: readonly PeerId[],
   ): Pick<ExpulsionView, 'tasks' | 'invites' | 'leasesEndInMs' | 'orders' | 'returning'> {
@@ -262,7 +265,7 @@ export class ExpulsionCommands {
     return this.init.node.core.status.committedConfiguration.voters
   }
 
-  /** Whether a quorum remains without `subjects`. A node that follows no log knows no voters, and assumes so without asking. */
+  /** Whether a quorum remains without `subjects`. A node that follows no log knows no voters, and assumes that a quorum remains. */
   private votesWithout(subjects: readonly PeerId[]): Pick<ExpulsionView, 'votes' | 'missingVoters'> {
     const { node, identity } = this.init
     const voters = this.voters()

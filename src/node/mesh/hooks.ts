@@ -36,7 +36,7 @@ export interface Hooks {
   /** Whether the voter should not become the leader. */
   readonly isUnfitToLead?: (peer: PeerId) => boolean
 
-  /** Fields of this node's record. */
+  /** Fields that the feature adds to this node's record. */
   readonly recordFields?: () => Partial<NodeRecord>
   /** Sentences for `populi status`. */
   readonly warnings?: () => readonly string[]

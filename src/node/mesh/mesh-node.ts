@@ -131,7 +131,7 @@ export interface MeshNodeInit {
   readonly devices?: TaskDevices
   /** Absent where nothing can be reserved, as in most simulations. */
   readonly machine?: MachineMeter | undefined
-  /** Features add to it after the node is constructed. */
+  /** Features add their hooks after the node is constructed. */
   readonly hooks: HookSet
   readonly clock: Clock
   readonly scheduler: Scheduler
@@ -296,7 +296,7 @@ export class MeshNode {
     this.rootKeys.start()
   }
 
-  /** Ends the work first, while leases can still be returned and results sent. */
+  /** Stops tasks first, while leases can still be released and results sent. */
   async stop(timeout: Promise<void>): Promise<void> {
     this.stopping = true
     for (const tell of this.hooks.all('onWorkStop').toReversed()) tell()

@@ -110,7 +110,10 @@ export class TaskBinder {
     this.stopReviews ??= scheduler.every(everyMs, () => this.reviewAll())
   }
 
-  /** Binds all detached tasks before this machine stops or sleeps, when it could not move them anyway. Resolves when the workers confirm, or after `CONFIRM_MS`. */
+  /**
+   * Binds all detached tasks before this machine stops or sleeps, because an offline submitter cannot move a task anyway. Resolves
+   * when the workers confirm, or after `CONFIRM_MS`.
+   */
   async bindAll(): Promise<void> {
     const watched = this.watched()
     for (const submission of watched) {

@@ -36,7 +36,7 @@ export function withPlacedTasks(
   return Array.from(nodes.values(), (node) => {
     const capacity = capacities.get(node.peer)
     if (capacity === undefined) return node
-    // Take the maximum, because the record's count may include this node's tasks. Older workers include array members in it too.
+    // Take the maximum, because the record's count may include this node's tasks. Older workers also count array members as plain tasks.
     const recorded = (node.capacity?.plainTasks ?? 0) - (capacity.isCounted ? 0 : capacity.reservingTasks)
     return { ...node, capacity: { ...capacity, plainTasks: Math.max(capacity.plainTasks, recorded) } }
   })

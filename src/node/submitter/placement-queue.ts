@@ -118,7 +118,7 @@ interface PlacementParts {
 }
 
 export class PlacementQueue {
-  /** Overridden during a rollout. */
+  /** Whether the task is excluded from the canary of a rollout. The `rollout` feature replaces this function. */
   isOutsideCanary: (task: Pick<PlacementFields, 'demand' | 'channel'>) => boolean = () => false
   private readonly init: PlacementQueueInit
   private readonly node: PlacementParts

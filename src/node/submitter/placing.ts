@@ -106,7 +106,10 @@ export function checkRequestedNode(on: string | undefined, known: readonly NodeI
 /** Array concurrency on a mesh with fewer cores than this. It exceeds the core count because many tasks wait for disk or network. */
 export const AT_ONCE_ON_SMALL_MESH = 4
 
-/** What an array member reserves. `asked`: the requested resources. `filler`: one core in addition. `few`: no core, because the mesh is too small. */
+/**
+ * The reservation of an array member. `asked`: the requested resources. `filler`: one core in addition. `few`: no core, because the
+ * mesh is too small.
+ */
 export type MemberReservation = 'asked' | 'filler' | 'few'
 
 /** Decides what the next array member reserves. Members with exclusive GPUs are already limited by the number of GPUs. */

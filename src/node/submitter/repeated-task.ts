@@ -5,7 +5,7 @@ import { type Command, commandOf, listIncompleteIndices, type TaskRecord } from 
 import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
 
 /**
- * The deadline and the dependencies are left out, because they would end the new task as they have ended the old one.
+ * The deadline and the dependencies are left out, because a past deadline or a failed dependency would end the new task too.
  * @throws CodedError `task.no_retry`
  */
 export function buildRetryRequest(

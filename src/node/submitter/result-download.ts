@@ -39,7 +39,7 @@ export class ResultDownload {
     this.init = init
   }
 
-  /** Whether files wait at the worker that are still to be downloaded. */
+  /** Whether the worker has result files that still need to be downloaded. */
   get isExpected(): boolean {
     const { outcome, folder } = this.init.record()
     const isMissing = folder !== undefined && (folder.home === undefined || folder.home.state === 'waiting')
@@ -208,7 +208,10 @@ export class ResultDownload {
     return done
   }
 
-  /** Releases the files once the download state is on disk. Before that, a crash would make this node request them again. */
+  /**
+   * Releases the files once the download state is on disk. An earlier release is unsafe, because after a crash this node would request
+   * the files again.
+   */
   recorded(attempt?: number): void {
     const { context } = this.init
     const record = this.init.record()
@@ -224,7 +227,7 @@ export class ResultDownload {
     if (files === undefined) return
     const { files: count, bytes } = files
     if (count + files.deleted + (files.folders ?? 0) === 0) return told(buildDownloadState({ state: 'home' }))
-    // A cancel skips the download, so that the prompt returns at once. Ctrl-C allows one, because the command may have saved its work.
+    // A cancel skips the download, so that the prompt returns at once. After Ctrl-C, small results are downloaded, because the command may have saved its work.
     const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
     const isKept = bytes > (outcome?.cause === 'cancelled' ? cancelledMax : LIMITS.resultDownloadBytesMax)
     if (isKept && !isAsked && filesOf(record().work)?.shared === undefined)

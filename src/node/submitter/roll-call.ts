@@ -117,7 +117,10 @@ export class RollCall {
     return this.init.isTooOld(peer) || this.running.get(peer)?.size === 0
   }
 
-  /** A worker reports its attempts when it connects, and this node cancels those that it does not know. */
+  /**
+   * Asks a worker which tasks of this node it runs. Unknown attempts are cancelled separately, when the worker connects and reports
+   * them.
+   */
   private readonly ask = async (peer: PeerId): Promise<void> => {
     if (this.asking.has(peer)) return
     this.asking.add(peer)

@@ -1,8 +1,8 @@
 /**
- * One task at the node that it was submitted to, from the submission to the final result. It carries out what the pure
- * core (`task/submitted-task.ts`) decides. The core handles each event when it arrives. The effects follow in order,
- * after the record is on disk. Effects that need no disk (looking for a node, asking for a lease) begin at once, so
- * that the first write and the grant of the lease take place at the same time.
+ * One task at the node that it was submitted to, from the submission to the final result. It carries out what the pure core
+ * (`task/submitted-task.ts`) decides. The core handles each event when it arrives. The effects follow in order, after the record is
+ * on disk. Effects that need no disk (placement and lease requests) begin at once, so that the first write and the grant of the
+ * lease take place at the same time.
  */
 
 import {
@@ -401,7 +401,7 @@ export class Submission {
     return newest
   }
 
-  /** One write at a time. Changes during a write wait for the next one. */
+  /** One write at a time. Changes during a write go into the next write. */
   private async write(record: TaskRecord): Promise<void> {
     this.isWriting = true
     // Persist the output first: once the final record is written, output is never requested from the worker again.
@@ -419,7 +419,7 @@ export class Submission {
     const poll = (): void =>
       this.handle(this.missingSecret() ?? this.context.place(this.task.record, exclude, short))
     if (patient) this.context.scheduler.after(SETTLING_MS, poll)
-    // If the folder cannot be read, the attempt fails and says so.
+    // A failed rescan is ignored here, because the attempt then fails with an error about the folder.
     else if (needsNewScan(this.task.record)) this.rescan().then(poll, poll)
     else poll()
   }
@@ -435,7 +435,7 @@ export class Submission {
     return hasSecrets(record.work) ? secretsOfTask(this.context.secrets(), record) : undefined
   }
 
-  /** Without the values, a worker refuses a new offer and still answers a repeated one. */
+  /** Adds the secret values to an offer. If they are missing, the worker refuses a new offer but still answers a repeated one. */
   private withSecrets(message: TaskMessage): TaskMessage {
     if (message.type !== 'remote_task_envelope') return message
     const secrets = this.secretValues()

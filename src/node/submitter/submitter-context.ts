@@ -37,7 +37,7 @@ export type FolderGitState = NonNullable<TaskRecord['folder']>['git']
 
 /** Downloads the files that tasks have made or changed. */
 export interface ResultDownloads {
-  /** Calls back after a while, unless the node stops. */
+  /** Calls back after the retry delay for downloads, unless the node stops. */
   later(callback: () => void): void
   /** Downloads the result files. @param of an earlier attempt to use instead of the final one. @throws CodedError */
   bringHome(
@@ -68,7 +68,7 @@ export interface ResultDownloads {
   forget(record: TaskRecord): void
 }
 
-/** See `Binder`. */
+/** See `TaskBinder`. */
 interface Bindings {
   judge(record: TaskRecord, worker: PeerId, hasLeader: boolean): Binding | undefined
   canBind(record: TaskRecord, worker: PeerId): boolean
@@ -88,7 +88,7 @@ export interface SubmitterContext {
   readonly rpc: Rpc
   readonly clock: Clock
   readonly clocks: WorkerClocks
-  /** See `Absences`. */
+  /** See `SuspendDetector.recentMs`. */
   readonly sleptMs: () => number | undefined
   readonly scheduler: Scheduler
   readonly logger: Logger

@@ -172,7 +172,7 @@ export class Submitter {
     )
   }
 
-  /** Tasks that wait count too, because they start without another check. */
+  /** Enforces the GPU quota of a session. Queued tasks count too, because they start without another check. */
   private checkSessionGpus({ sessionGpus, demand = {} }: RunRequest): void {
     if (sessionGpus === undefined) return
     const { prefix, max } = sessionGpus
@@ -303,8 +303,8 @@ export class Submitter {
 
   /**
    * Attached tasks end with their submitter. Detached tasks are bound and go on, and this node continues them after its restart.
-   * Resolves when all attached tasks have ended, or have been asked to and `timeout` has passed. After that nothing
-   * new begins.
+   * Resolves when all attached tasks have ended, or have been asked to and `timeout` has passed. Afterwards, tasks handle no more
+   * events.
    */
   async stop(timeout: Promise<void>): Promise<void> {
     this.stage = 'stopping'
@@ -317,8 +317,8 @@ export class Submitter {
   }
 
   /**
-   * Removes ended tasks early to free space for the new one. @throws CodedError `task.too_large` when the unfinished
-   * ones leave no space.
+   * Removes ended tasks early to free space for a new task.
+   * @throws CodedError `task.too_large` when unfinished tasks use up the space.
    */
   private freeSpaceFor(work: Work): void {
     const max = LIMITS.commandsKeptBytesMax - workBytes(work)
@@ -333,7 +333,7 @@ export class Submitter {
     throw new CodedError('task.too_large', { what, got, max: LIMITS.commandsKeptBytesMax })
   }
 
-  /** Cancels the tasks that the new one replaces. @throws CodedError `task.no_session` */
+  /** Cancels the tasks that `newer` replaces. @throws CodedError `task.no_session` */
   private makeWayFor(newer: TaskRecord): void {
     const { session, queue } = newer.demand
     if (session === undefined) throw new CodedError('task.no_session', { mode: `${queue}` })

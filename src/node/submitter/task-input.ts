@@ -48,7 +48,10 @@ export class TaskInput {
     if (!this.isTyped) this.end()
   }
 
-  /** Whether the sender may still need read progress reports. Twice the limit, because its last peek can begin just below the limit. */
+  /**
+   * Whether the sender may still need read progress reports. The sender's last peek can begin just below `inputPeekBytesMax`, so
+   * reports continue up to twice that offset.
+   */
   get isPeekedAt(): boolean {
     return this.readBytes < 2 * LIMITS.inputPeekBytesMax
   }

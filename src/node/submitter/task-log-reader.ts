@@ -73,8 +73,8 @@ export async function readNextLogPart(
 }
 
 /**
- * The position to read from. If the tail reaches further back than the log does, this is a position that was removed,
- * so that the reader is told about the gap.
+ * The position to read from. If the tail reaches further back than the log does, the position lies before the log's beginning, so
+ * that the reader is told about the gap.
  */
 export async function findTailOffset(
   log: ReadableLog,

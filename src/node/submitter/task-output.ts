@@ -47,8 +47,8 @@ export class TaskOutput {
   }
 
   /**
-   * @param read settles when the reader has the output. @param acknowledge is called in order, when the log has it,
-   * too.
+   * @param read settles when the reader has the output.
+   * @param acknowledge is called in output order, once both the reader and the log have the chunk.
    */
   take({ stream, chunk }: Output, read: Promise<void>, acknowledge: () => void): void {
     const kept = chunk.length === 0 ? Promise.resolve() : this.change((log) => log.append(stream, chunk))

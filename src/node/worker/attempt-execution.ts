@@ -136,7 +136,10 @@ export class AttemptExecution {
     )
   }
 
-  /** Guests have their own `PATH`, and must not trigger the owner's login profile. */
+  /**
+   * Refreshes the login shell's `PATH`, then launches. Guests skip the refresh: they have their own `PATH`, and must not trigger the
+   * owner's login profile.
+   */
   private refreshPath(record: OfferRecord): void {
     const { loginPath, isGuest } = this.init.context
     const command = record.work && commandOf(record.work)
@@ -222,7 +225,7 @@ export class AttemptExecution {
     this.started = this.warning
   }
 
-  /** An interrupted rank stops watching the other ranks, so that one that exits sooner does not end it while it saves. */
+  /** An interrupted rank stops watching the other ranks, so that their exit does not kill it while it saves its work. */
   interrupt(): void {
     if (this.execution?.interrupt === undefined) return this.end('cancelled')
     this.files?.stop('cancelled')

@@ -82,7 +82,7 @@ export class AttemptLeases {
     if (attachedTtlMs !== undefined) this.submitter = this.held(clockMs, attachedTtlMs)
   }
 
-  /** A worker forgets finished attempts after a while, so only an offer's age reveals a late duplicate. */
+  /** A worker remembers finished attempts only for `finishedOfferKeptMs`, so only an offer's age reveals a late duplicate. */
   isOfferStale(now: BootMs): boolean {
     return now >= this.staleAt
   }

@@ -53,7 +53,7 @@ export async function askSeat(
 
 export class GroupSeat {
   readonly submitter: PeerId
-  /** Variables for the command; `undefined` until it may start. */
+  /** The command's environment variables; `undefined` until the group starts. */
   variables: Readonly<Record<string, string>> | undefined
   private readonly context: SeatContext
   private readonly membership: Membership

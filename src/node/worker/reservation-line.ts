@@ -1,9 +1,10 @@
 /**
  * Tracks which tasks hold this machine's cores and memory, and which wait for them. It does no I/O.
  *
- * Tasks queue by priority and then by arrival. A task that does not fit may be overtaken while earlier tasks block it, so that nothing
- * stays idle beside a task that runs for days. Once only later tasks block it, it is *due*: freed resources are held back for it. So it
- * waits for at most one generation of smaller tasks (ADR 0082).
+ * Tasks queue by priority and then by arrival. While a waiting task is blocked by tasks that arrived before it, smaller tasks may
+ * overtake it (backfilling), so that no cores stay idle beside a task that runs for days. Once only later arrivals block the task,
+ * it is *due*, and freed resources are held back for it. A task therefore waits for at most one generation of smaller tasks (ADR
+ * 0082).
  */
 
 import {

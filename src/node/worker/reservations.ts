@@ -52,7 +52,6 @@ export const CLAIM = peerRequest('worker.claim', {
 /** The abbreviated peer id that identifies a submitter in node records. */
 export const shortPeer = (peer: PeerId): string => peer.slice(-12)
 
-/** The measurements of this machine. */
 export interface MachineMeter {
   /** The cores and memory that the machine offers to tasks. */
   readonly total: ResourceAmount
@@ -199,7 +198,7 @@ export class Reservations {
     return ticket
   }
 
-  /** The memory is measured only if a task waits for some. */
+  /** The total available for reservations. Free memory is measured only while a queued task needs memory. */
   private get available(): ResourceAmount {
     const { total = NO_AMOUNT } = this.init.machine ?? {}
     const isAsked = this.line.tickets.some(({ need }) => need.memoryMib > 0)

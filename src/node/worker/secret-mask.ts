@@ -34,7 +34,7 @@ export class SecretMask {
     this.patterns = patterns
   }
 
-  /** Whether bytes are held back but match at most half of any secret, as the last letter of a prompt might. */
+  /** Whether bytes are held back but match at most half of any secret, as the last character of a prompt might. */
   get holdsLittle(): boolean {
     const { tail, held, patterns } = this
     return held.length > 0 && patterns.every(({ bytes }) => beginningAtEnd(tail, bytes) * 2 <= bytes.length)

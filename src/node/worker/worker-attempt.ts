@@ -1,7 +1,7 @@
 /**
- * One attempt at this worker, from the offer to the acknowledged result. It carries out what the pure core
- * (`task/offered-task.ts`) decides. Events are handled one after another, each with its effects in order. Long
- * operations (renewing, executing) run beside them and return as events.
+ * One attempt at this worker, from the offer to the acknowledged result. It carries out what the pure core (`task/offered-task.ts`)
+ * decides. Events are handled one after another, each with its effects in order. Lease renewals and the execution run in the
+ * background, and report their results as events.
  */
 
 import {
@@ -176,7 +176,7 @@ export class WorkerAttempt {
     this.execution.warnOnce(line, afterMs)
   }
 
-  /** The lease was taken back: the execution ends now, and none may start. */
+  /** Stops the execution, or prevents its start. */
   leaseRevoked(): void {
     this.leases?.revoked()
     if (this.ended) void this.handle({ type: 'kept-long-enough' })
@@ -292,7 +292,7 @@ export class WorkerAttempt {
     if (pendingStart !== undefined) this.send(pendingStart)
   }
 
-  /** Without a connection nothing is queued: after the reconnect everything that matters is sent again. */
+  /** Drops the message while the submitter is disconnected. `submitterBack` resends the necessary messages after the reconnect. */
   private send(message: TaskMessage): void {
     const { transport, link } = this.context
     if (message.type === 'remote_task_result') this.pendingStart = undefined

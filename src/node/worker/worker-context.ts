@@ -120,7 +120,7 @@ export type PrestartHook = (task: {
   readonly submitter: PeerId
   readonly resources: Resources
 }) => {
-  /** These override the variables of the task. */
+  /** Environment variables, which override those of the task. */
   readonly env?: Readonly<Record<string, string>>
   /** Folders that a container or a sandbox mounts. */
   readonly folders?: readonly string[]
@@ -166,7 +166,7 @@ export interface WorkerContext {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly events: EventSources
-  /** See `Absences`. */
+  /** See `SuspendDetector.recentMs`. */
   readonly sleptMs: () => number | undefined
   readonly driftRatio: number
   readonly stopBudget: StopBudget

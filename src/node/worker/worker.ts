@@ -42,7 +42,7 @@ import type { Reservations } from './reservations.ts'
 import { type AttemptContext, WorkerAttempt } from './worker-attempt.ts'
 import type { TaskFiles } from './worker-context.ts'
 
-/** Renewals are due at thirds of a TTL of at least one second, so a tenth of that is precise enough. */
+/** Precise enough for lease renewals, which are due after a third of a TTL of at least one second. */
 const TICK_MS = 50
 /** Until an offer is accepted, its submitter only repeats, binds or cancels it. Messages beyond this limit are not deferred. */
 const DEFERRED_MESSAGES_MAX = 16
@@ -119,7 +119,7 @@ export class Worker {
     return this.attemptTable.live.size
   }
 
-  /** Submitters with unacknowledged attempts here. The state of the connection to them matters. */
+  /** Submitters with unacknowledged attempts here. The node keeps connections to them open. */
   submitters(): Iterable<PeerId> {
     return this.attemptTable.submitters()
   }
@@ -439,7 +439,7 @@ export class Worker {
     if (remote && (!this.init.remote.lends || this.init.ignoresFreeze?.(from))) return 'worker_refuses_remote'
     if (remote && !this.isLeasedEnough(envelope)) return 'lease_unavailable'
     if (isOfOneGeneration(envelope) && this.hasInvalidLeaseStart(envelope)) return 'lease_expired'
-    // There is one attempt per lease, whatever another message says.
+    // A lease allows only one attempt, so refuse an offer that reuses an attempt's key or lease.
     if (this.attemptTable.get(keyOf(envelope)) !== undefined) return 'lease_expired'
     if (leaseId !== undefined && this.attemptTable.underLease(leaseId) !== undefined) return 'lease_expired'
     // The execution id gives access to a folder and GPUs, and without a lease the submitter could choose another submitter's id.
@@ -479,7 +479,7 @@ export class Worker {
     const known = this.attemptOf(from, cancel)
     if (known !== undefined && cancel.interrupt === true) return void known.handle({ type: 'interrupt' })
     if (known !== undefined) return void known.stop(givenUp ?? 'cancelled')
-    // The submitter of a revoked attempt waits for an answer.
+    // A `given-up` cancel needs no answer. A `superseded` one does, because the submitter of a revoked attempt waits for it.
     if (givenUp === 'given-up' || this.stage !== 'running') return
     const { exec_lease_id: leaseId } = cancel
     const isTaken = this.attemptTable.get(keyOf(cancel)) !== undefined
@@ -530,8 +530,8 @@ export class Worker {
 }
 
 /**
- * After a restart the node does not know which call a function host was running, so a remaining host may run any of
- * them.
+ * After a restart the node does not know which call a function host was running, so any surviving host counts as a leftover of every
+ * function call.
  */
 function isLeft(record: OfferRecord, unterminated: readonly Leftover[]): boolean {
   const isCall = record.work !== undefined && functionOf(record.work) !== undefined
