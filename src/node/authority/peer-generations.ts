@@ -87,7 +87,7 @@ interface PeerGenerationsInit {
 export class PeerGenerations {
   private readonly init: PeerGenerationsInit
   /** The known processes of each peer, newest last. */
-  private readonly byPeer = new Map<PeerId, readonly PeerGeneration[]>()
+  private readonly processes = new Map<PeerId, readonly PeerGeneration[]>()
   private readonly proofs = new Map<PeerId, Proof>()
   private savedVersion = 0
   private isSaving = false
@@ -97,7 +97,7 @@ export class PeerGenerations {
     const { rpc, transport, clock, meta } = init
     const kept = meta.get(META_KEY)
     for (const { peer, lives } of kept === undefined ? [] : decodePeerGenerations(kept))
-      this.byPeer.set(
+      this.processes.set(
         peerId(peer),
         lives.map((generation) => ({
           ...generation,
@@ -125,8 +125,8 @@ export class PeerGenerations {
   /** Discards the Raft state that `peer` reported. The peer is rejoining, so nothing depends on that state any more. */
   forget(peer: PeerId): void {
     this.init.core.pledges.forget(peer)
-    const known = this.byPeer.get(peer) ?? []
-    this.byPeer.set(
+    const known = this.processes.get(peer) ?? []
+    this.processes.set(
       peer,
       known.map((generation) => ({ ...generation, pledge: NO_PLEDGE })),
     )
@@ -155,7 +155,7 @@ export class PeerGenerations {
   private async write(): Promise<void> {
     const { meta, core } = this.init
     this.savedVersion = core.pledges.version
-    const peers = new Set([...this.byPeer.keys(), ...core.pledges.peers()])
+    const peers = new Set([...this.processes.keys(), ...core.pledges.peers()])
     const kept = [...peers].map((peer) => ({
       peer,
       lives: this.generationsOf(peer)
@@ -166,14 +166,14 @@ export class PeerGenerations {
   }
 
   private setLastSeen(peer: PeerId, seenAt: number | undefined): void {
-    const known = this.byPeer.get(peer) ?? []
+    const known = this.processes.get(peer) ?? []
     const newest = known.at(-1)
-    if (newest !== undefined) this.byPeer.set(peer, [...known.slice(0, -1), { ...newest, seenAt }])
+    if (newest !== undefined) this.processes.set(peer, [...known.slice(0, -1), { ...newest, seenAt }])
   }
 
   /** The known processes of `peer`. The Raft core's latest pledge is merged into the newest one. */
   private generationsOf(peer: PeerId): readonly PeerGeneration[] {
-    const known = this.byPeer.get(peer) ?? []
+    const known = this.processes.get(peer) ?? []
     const heard = this.init.core.pledges.of(peer)
     const newest = known.at(-1)
     // A node that never introduces itself runs an older version.
@@ -194,7 +194,7 @@ export class PeerGenerations {
     const now = clock.now()
     const pledge = own?.pledge ?? NO_PLEDGE
     const generation: PeerGeneration = { process, startedAt: now - upMs, addresses, pledge, seenAt: now }
-    this.byPeer.set(peer, [...others, generation].slice(-LIMITS.peerGenerationsMax))
+    this.processes.set(peer, [...others, generation].slice(-LIMITS.peerGenerationsMax))
     // Messages of the peer belong to this process from now on.
     core.pledges.forget(peer)
     // Ignore a previous process that is known only from disk: it may have ended long ago.

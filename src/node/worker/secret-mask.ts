@@ -40,10 +40,6 @@ export class SecretMask {
     return held.length > 0 && patterns.every(({ bytes }) => beginningAtEnd(tail, bytes) * 2 <= bytes.length)
   }
 
-  get holds(): boolean {
-    return this.held.length > 0
-  }
-
   /** @returns the bytes that can be passed on. */
   take(chunk: Uint8Array): Uint8Array {
     const raw = Buffer.concat([this.tail, chunk])
