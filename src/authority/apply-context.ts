@@ -6,15 +6,15 @@ import type { Tables } from './tables.ts'
 
 /**
  * Why a lease is no longer live.
- * - `released`: by its holder, which is terminated, or by its grantor, which knows that nothing was begun.
- * - `expired`: its span has passed at the authority.
+ * - `released`: by the holder after its work has terminated, or by the grantor if the work never started.
+ * - `expired`: its TTL has passed on the leader's clock.
  * - `forced`: revoked while its holder may still execute. Single ownership was waived; `lease.revocation` names the
  *   node that asked for it.
  * - `unseen`: it ended in entries that this replica received only as a snapshot, so the reason is unknown here.
  */
 export type LeaseEnd = 'released' | 'expired' | 'forced' | 'unseen'
 
-/** The effects of an applied entry, or of an installed snapshot, that the node has to know. */
+/** An event for the node, caused by an applied entry or an installed snapshot. */
 export type AuthorityEvent =
   | { readonly type: 'lease-granted'; readonly lease: Lease }
   | { readonly type: 'lease-renewed'; readonly lease: Lease }
@@ -22,7 +22,7 @@ export type AuthorityEvent =
   | { readonly type: 'lease-revoked'; readonly lease: Lease }
   | { readonly type: 'lease-ended'; readonly lease: Lease; readonly how: LeaseEnd }
   | { readonly type: 'peer-admitted'; readonly entry: RosterEntry }
-  /** Only the leader needs this event, so a snapshot causes none. */
+  /** Not emitted for an installed snapshot, because only the leader needs this event. */
   | { readonly type: 'schedule-changed'; readonly name: string }
   | { readonly type: 'legacy-joined'; readonly node: LegacyNode }
   /** `forgotten`: the node was silent for a long time and was evicted to admit a new node. `unseen`: see `LeaseEnd`. */

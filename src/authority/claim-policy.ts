@@ -6,7 +6,7 @@ import type { LegacyNode, MailMessage } from './legacy-rows.ts'
 
 type Fields = LegacyNode['record']
 
-/** A public node gets no messages of these classes. Only the sender knows the meaning of other classes, and the legacy server gave such messages to any node. */
+/** Privacy classes that a public node may not handle. Any node may handle a sender-defined class, as with the legacy server. */
 const NOT_FOR_PUBLIC: ReadonlySet<string | undefined> = new Set([
   undefined,
   'private',

@@ -27,7 +27,7 @@ const openSession = z.object({ type: z.literal('session.open') })
 /** Gives `holder` the right to execute `scopeKey`, for `ttlMs`. */
 const grantLease = z.object({ type: z.literal('lease.grant'), scopeKey, holder: peer, ttlMs })
 
-/** Starts the holder's span again, with `ttlMs` if that is longer than the present TTL. A lease never gets shorter. */
+/** Restarts the lease's TTL, and raises it to `ttlMs` if given. A lease never gets shorter. */
 const renewLease = z.object({ type: z.literal('lease.renew'), leaseId, ttlMs: ttlMs.optional() })
 
 /**
@@ -50,9 +50,7 @@ const revokeLease = z.object({
   reason: revokeReason.optional(),
 })
 
-/**
- * Only the leader proposes this. The command names the term of the proposal, and how many renewals the leader had seen.
- */
+/** Proposed only by the leader. `term` and `renewals` let replicas ignore an expiry after a leader change or a newer renewal. */
 const expireLeases = z.object({
   type: z.literal('lease.expire'),
   term: count,
@@ -91,7 +89,7 @@ const admit = z.object({
 /** The first machine of a scope. `populi init` writes this into the log before any other command. */
 const found = z.object({ type: z.literal('roster.found'), entry: rosterEntrySchema })
 
-/** Proposed by the leader only, when every machine of the mesh knows the feature: the entries after this one may use it. */
+/** Proposed by the leader only, when every machine of the mesh knows the feature. Later log entries may use the feature. */
 const enableFeature = z.object({ type: z.literal('feature.enable'), feature: text(LIMITS.idBytesMax) })
 
 export const clientCommandSchema = z.discriminatedUnion('type', [

@@ -10,7 +10,7 @@ import { isText } from './fields.ts'
 export const GRANT = 0
 export const RENEW = 1
 export const RELEASE = 2
-/** Commands of legacy clients. */
+/** Codes for the lease commands of legacy clients. */
 export const CLIENT_GRANT = 16
 export const CLIENT_RENEW = 17
 export const CLIENT_RELEASE = 18

@@ -17,7 +17,7 @@ export class Inbox {
     return this.buckets.length === 0
   }
 
-  /** @param id higher than every earlier one. */
+  /** @param id must be higher than all ids added before. */
   add(id: number, priority: number): void {
     const at = this.buckets.findIndex((bucket) => bucket.priority <= priority)
     const bucket = this.buckets[at]

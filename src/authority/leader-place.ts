@@ -1,14 +1,16 @@
 /**
- * Decides which voter should lead, from the round trips between the voters. Each commit takes a round trip from the
- * leader to the nearest voters that form a majority with it. With two machines in one room and a rented one 80 ms
- * away, one of the two should lead.
+ * Decides which voter should lead, from the round trips between the voters. Each commit takes a round trip from the leader to the
+ * nearest voters that form a majority with it. With two machines on one LAN and a rented one 80 ms away, one of the two should lead.
  */
 import type { PeerId } from '../base/index.ts'
 
 /** For each voter that answered, its round trips in ms to the other voters that it reaches. */
 type VoterDistances = ReadonlyMap<PeerId, readonly number[]>
 
-/** A smaller gain is not worth an election, during which no lease can be granted for a round trip or two. */
+/**
+ * The minimum latency gain for moving the leader. A smaller gain is not worth an election, during which no lease can be granted for a
+ * round trip or two.
+ */
 const GAIN_MS_MIN = 20
 
 /** The round trip to the farthest voter of the nearest majority; infinite when too few voters answer. */
@@ -18,7 +20,7 @@ export function majorityDistanceMs(roundTripsMs: readonly number[], voters: numb
   return roundTripsMs.toSorted((left, right) => left - right)[others - 1] ?? Number.POSITIVE_INFINITY
 }
 
-/** Whether another voter could be clearly nearer to a majority than one at this distance. */
+/** Whether a leader's round trip to a majority is long enough that another voter could save `GAIN_MS_MIN`. */
 export const isFarFromMajority = (distanceMs: number): boolean =>
   Number.isFinite(distanceMs) && distanceMs >= GAIN_MS_MIN
 

@@ -37,7 +37,7 @@ export function renewLease(context: ApplyContext, command: CommandOf<'lease.rene
   if (lease === undefined) return refused('lease.unknown', { leaseId: command.leaseId })
   if (lease.holder !== context.proposal.requester) return notHolder(lease)
   if (lease.revocation !== undefined) return refused('lease.revoked', revocationOf(lease))
-  // A lease never gets shorter, because the holder may still count on its earlier span.
+  // A lease never gets shorter, because the holder may still rely on the TTL that it was given before.
   const ttlMs = Math.max(lease.ttlMs, command.ttlMs ?? 0)
   const renewed: Lease = { ...lease, ttlMs, renewals: lease.renewals + 1 }
   context.tables.leases.put(lease.leaseId, renewed)

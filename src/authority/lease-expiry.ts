@@ -50,8 +50,8 @@ export class LeaseExpiry {
   }
 
   /**
-   * Called when this node leads and an entry of its term has committed. Every live lease gets a full span from now. During the wait after
-   * a takeover, no lease expires before the wait ends, because it may have been renewed with a longer TTL.
+   * Called when this node leads and an entry of its term has committed. Every live lease gets a full span from now. During the wait
+   * after a takeover, no lease expires before the wait ends, because the old leader may have renewed any lease with a longer TTL.
    */
   begin(live: readonly Lease[], now: BootMs): void {
     this.end()
@@ -106,8 +106,8 @@ export class LeaseExpiry {
   }
 
   /**
-   * The leases to propose for expiry now. Empty while a proposal is under way. The returned batch counts as under way
-   * until `settled` is called with it. While nothing is due this costs nothing, however many leases are live.
+   * The leases to propose for expiry now. Empty while a proposal is under way. The returned batch counts as under way until `settled` is
+   * called with it. The call takes O(1) while no lease is due, however many leases are live.
    */
   due(now: BootMs): ExpiryBatch {
     if (this.underWay !== undefined || now < this.notBefore) return NOTHING

@@ -68,7 +68,7 @@ const useOnce = z.object({
   type: z.literal('once.use'),
   /** For a secret, its digest. */
   key: text(LIMITS.idBytesMax),
-  /** After this time the use may be forgotten. */
+  /** The key is remembered as used until this time. */
   untilUnixMs: unixMs,
 })
 

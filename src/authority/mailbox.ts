@@ -36,7 +36,7 @@ export class Mailbox {
   readonly taken = new Table<number>('hub', lastImportedIdFormat)
   readonly tables = [this.messages, this.claims, this.countersTable, this.taken] as const
 
-  /** Derived: by receiver. */
+  /** Derived: the ids of unacknowledged messages, by receiver. */
   private readonly inboxes = new Map<string, Inbox>()
   /** Derived: the keys of messages that are not acknowledged. */
   private readonly idOfKey = new Map<string, number>()
@@ -58,7 +58,7 @@ export class Mailbox {
     return row?.content === undefined ? undefined : row
   }
 
-  /** Whether there is such a message, acknowledged or not. */
+  /** Whether `receiver` has a message with this id, acknowledged or not. */
   isKnown(receiver: string, id: number): boolean {
     return this.messages.get(id)?.receiver === receiver
   }
@@ -125,9 +125,7 @@ export class Mailbox {
     return unixMs(now + ttlMs)
   }
 
-  /**
-   * The next message for `nodeId` among those that it may handle. This includes a message that it has already claimed.
-   */
+  /** The next message that `may` accepts, and that is unclaimed or already claimed by `nodeId`. */
   next(
     receiver: string,
     nodeId: string,

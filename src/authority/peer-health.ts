@@ -1,6 +1,6 @@
 /**
- * Records since when the leader has seen each peer connected or not, and caught up or not. The autopilot's delays count
- * from these times. A new leader begins without any, so every delay starts again: it may act late, but never too early.
+ * Records since when the leader has seen each peer connected or not, and caught up or not. The autopilot's delays count from these
+ * times. A new leader has no recorded times, so every delay starts again: the autopilot may act late, but never too early.
  */
 import type { BootMs, PeerId } from '../base/index.ts'
 

@@ -124,7 +124,7 @@ const packClientLease = (lease: Lease, { nodeId, untilUnixMs }: LeaseClient): re
 ]
 
 export interface Session {
-  /** Log index of the last request. Sessions beyond the limit are forgotten in this order. */
+  /** Log index of the last request. When there are too many sessions, the least recently used one is evicted. */
   readonly lastUsed: number
   readonly requester: string
   /** Answers below this sequence have arrived and are forgotten. */

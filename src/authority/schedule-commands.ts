@@ -91,7 +91,7 @@ function put(context: ApplyContext, row: Schedule | undefined, command: CommandO
   return store(context, { name, versions: [version], ...unused })
 }
 
-/** Skips all due times up to now: those from before a change of the timetable, or from a pause, are not run late. */
+/** Skips all due times up to now, so that no run is started late after a pause or a change of the timetable. */
 const skipPastDueTimes = ({ proposal }: ApplyContext, row: Schedule): Schedule => ({
   ...row,
   doneUntilUnixMs: unixMs(Math.max(row.doneUntilUnixMs, proposal.atUnixMs)),

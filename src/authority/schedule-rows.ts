@@ -58,7 +58,7 @@ const schedule = z.object({
   /** The newest first. */
   versions: z.tuple([version], version),
   isPaused: z.boolean(),
-  /** Every due time up to this one has begun a run, was missed, or does not count. */
+  /** Every due time up to this time has been run, missed or skipped. */
   doneUntilUnixMs: unixMs,
   /** The time of the last takeover. The log may lack entries that the previous leader wrote before it (ADR 0050). */
   takenOverUnixMs: unixMs.optional(),
@@ -116,10 +116,10 @@ export const SCHEDULE_COMMANDS = [
 
 /** Identifies a due time of one schedule version. */
 const due = { name, version: positive, dueUnixMs: unixMs }
-/** The open run as the leader saw it when it decided. */
+/** The open run as the proposing leader saw it. The command is refused if the run has changed since. */
 const seen = { name, run: positive, leases: count }
 
-/** Only the leader proposes these. */
+/** The schedule commands that only the leader proposes. */
 export const SCHEDULE_STEPS = [
   z.object({ type: z.literal('schedule.begin'), ...due, place }),
   z.object({ type: z.literal('schedule.miss'), ...due, times: positive, why }),

@@ -18,7 +18,7 @@ import type { RequestId } from './commands.ts'
 import { ANSWERS_PER_PAGE, pageKey, pageOf } from './rows.ts'
 import type { Tables } from './tables.ts'
 
-/** All answers of a session lie in this many pages, beginning with that of `answeredBelow`. */
+/** The maximum number of pages with answers of one session, counted from the page that contains `answeredBelow`. */
 const PAGES_PER_SESSION = Math.ceil(LIMITS.sessionInFlightMax / ANSWERS_PER_PAGE) + 1
 
 export function openSession(context: ApplyContext): Answer {

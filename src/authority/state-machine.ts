@@ -75,8 +75,8 @@ export class AuthorityStateMachine {
   }
 
   /**
-   * The feature or kind of command in the log that this version does not know. The replica has applied everything before
-   * it and applies nothing more. A newer version continues from there.
+   * The feature or kind of command in the log that this version does not know. The replica stops at the entry that uses it. A newer
+   * version continues from there.
    */
   get outdatedBy(): string | undefined {
     return this.unknown
@@ -124,7 +124,7 @@ export class AuthorityStateMachine {
     return { answer, events: context.events }
   }
 
-  /** Moves the applied index over an entry without a command. */
+  /** Advances the applied index past an entry that holds no command. */
   skip(index: LogIndex): void {
     this.moveTo(index)
   }
@@ -139,7 +139,7 @@ export class AuthorityStateMachine {
     return encodeSnapshot(this.tables)
   }
 
-  /** The same state as the records of a store. */
+  /** The whole state, as key-value records for the store. */
   records(): ReturnType<Tables['records']> {
     return this.tables.records()
   }

@@ -3,7 +3,7 @@ import type { PeerId } from '../base/index.ts'
 import type { Health } from './peer-health.ts'
 
 /**
- * - `auto`: votes when there is a place for it.
+ * - `auto`: votes when the mesh needs another voter.
  * - `always`: gets a vote before machines with `auto`.
  * - `never`: follows as a learner and never votes. Meant for machines that are often off.
  */
@@ -22,7 +22,7 @@ export interface CandidateView extends Health {
   /** The node id, for use in messages. */
   readonly name: string
   readonly policy: VoterPolicy
-  /** A witness votes but never executes tasks. Its owner set it up for that, so its policy counts as `always`. */
+  /** A witness votes but never executes tasks. It exists only to vote, so its policy counts as `always`. */
   readonly isWitness: boolean
   readonly kind: MachineKind
 }

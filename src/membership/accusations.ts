@@ -29,7 +29,7 @@ export class Accusations {
     this.waiting.set(member, { incarnation: member.incarnation, what })
   }
 
-  /** Sends the waiting accusations if it is time. */
+  /** Publishes the waiting accusations, at most once per `accusationBatchMs`. */
   flush(): void {
     if (this.waiting.size === 0) return
     const { now, timers, options } = this.context

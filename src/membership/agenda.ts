@@ -57,7 +57,7 @@ export class TimerHeap {
     this.settle(last)
   }
 
-  /** Removes one due timer from the agenda and returns it. */
+  /** Removes one due timer from the heap and returns it. */
   takeDue(now: BootMs): Timer | undefined {
     const first = this.heap[0]
     if (first === undefined || first.at > now) return undefined

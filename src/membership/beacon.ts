@@ -44,15 +44,15 @@ export class Beacon {
   private sequence = 0
   /** The present record has not been signed and published yet, or not in this generation. */
   private isRecordNew = false
-  /** The record changed in more than counters, so the other nodes should learn of it at once. */
+  /** A field other than a counter has changed, so the record is published with an early heartbeat. */
   private isRecordUrgent = false
   private isRefuting = false
   private greetingsLeft = 0
-  /** A gossip stream is ready only some time after its connection. */
+  /** The earliest time for the heartbeats after a reconnect, because a new connection needs time to set up its gossip stream. */
   private greetFrom: BootMs = bootMs(0)
   private introductionsLeft = INTRODUCTIONS
   private lastBeatAt: BootMs | undefined
-  /** The rate limit for early heartbeats: those already sent have used up the allowance until this time. */
+  /** The rate limit for early heartbeats: each one moves this time forward, and `plan` limits how far ahead it may be. */
   private usedUntil: BootMs = bootMs(0)
 
   constructor(context: Context, table: Table, generation: number, sign: SignRecord) {
@@ -152,7 +152,7 @@ export class Beacon {
     this.plan()
   }
 
-  /** What the heartbeat carries of the record: the whole record, a delta, or nothing. */
+  /** The record fields of the next heartbeat: the whole record, a delta, or nothing. */
   private changes(): Pick<Heartbeat, 'record' | 'change'> {
     const before = this.table.self.record
     const record = this.isRecordNew ? this.signed() : before

@@ -1,6 +1,6 @@
 /**
- * The context that all parts of this core share: this node's id, the options, time, randomness, the agenda, local
- * health, and the list of effects.
+ * The context that all parts of this core share: this node's id, the options, time, randomness, the timers, local health, and the list
+ * of effects.
  */
 
 import type { BootMs, PeerId, Random } from '../base/index.ts'
@@ -45,7 +45,7 @@ export class Context {
     this.health = new LocalHealth(options)
   }
 
-  /** The probe and suspicion timeouts for a member. Distant or busy members get the longer ones. */
+  /** The probe and suspicion timeouts for a member: `farOptions` if the member is distant or busy. */
   timeoutsFor({ isFar, busyUntil }: Pick<Member, 'isFar' | 'busyUntil'>): MembershipOptions {
     return this.optionsFor(isFar || this.now < (busyUntil ?? 0))
   }

@@ -100,8 +100,8 @@ export type MembershipEffect =
   /** A new record arrived, which may name better addresses. */
   | { readonly type: 'record'; readonly peer: PeerId; readonly record: NodeRecord }
   /**
-   * The mesh knows a later generation of this node than its outdated disk does, so the core has moved to an even later one. The driver
-   * must persist it before carrying out any further effect.
+   * This node has moved to a new generation, because its disk had lost a generation that the mesh remembers. The driver must persist the
+   * new generation before it carries out any further effect.
    */
   | { readonly type: 'life'; readonly life: number }
   | MemberChanged

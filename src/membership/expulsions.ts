@@ -8,8 +8,8 @@
  *   not harm the machines that only they have expelled.
  *
  * The first two rules are the grounded labelling of an argumentation framework (Dung, 1995), so the result does not depend
- * on the sequence of the expulsions. Two more make it useful: a machine that has expelled itself has left, whatever others
- * say; and a node always counts itself as in, so that an expulsion holds where it was typed.
+ * on the sequence of the expulsions. There are two more rules: a machine that has expelled itself has left, whatever others
+ * say; and a node always counts itself as in, so that an expulsion holds on the node that issued it.
  */
 import type { PeerId } from '../base/index.ts'
 
@@ -48,7 +48,7 @@ export function judgeExpulsions(expulsions: readonly Expulsion[], self?: PeerId)
   }
 }
 
-/** Applies the first two rules until they decide nothing more. */
+/** Applies the *in* and *out* rules at the top of this file until no more machines in `open` can be decided. */
 function settle(open: Map<PeerId, readonly PeerId[]>, out: Set<PeerId>): void {
   for (let isDeciding = true; isDeciding; ) {
     isDeciding = false

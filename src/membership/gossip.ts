@@ -73,7 +73,7 @@ const deadSchema = z.object({
   members: z.array(accusedSchema).max(LIMITS.accusationsMax).readonly(),
 })
 
-/** "I am leaving on purpose." Ends the incarnation: later messages of it do not count. */
+/** "I am leaving on purpose." Ends the incarnation: later messages with this incarnation are ignored. */
 const leaveSchema = z.object({ type: z.literal('leave'), incarnation: incarnationSchema })
 
 const SCHEMAS = {

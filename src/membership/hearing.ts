@@ -77,7 +77,7 @@ export class MemberUpdateHandler {
       this.context.ignored.stale += 1
   }
 
-  /** `member` answered `from`, which had probed it for this node. */
+  /** Handles a successful indirect probe: `from` has pinged `member` on behalf of this node and received an ack. */
   relayed(from: Member, member: Member | undefined, incarnation: Incarnation): void {
     if (member === undefined || !isPlausibleIncarnation(incarnation)) this.context.ignored.stale += 1
     else this.table.learn(member, { incarnation, status: 'alive' }, 'told', from.peer)

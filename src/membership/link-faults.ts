@@ -20,7 +20,7 @@ export function clearLinkFault(context: Context, member: Member): void {
   setLinkFault(context, member, undefined)
 }
 
-/** The member answered only other nodes. */
+/** Counts a probe that the member answered only indirectly, through other nodes. */
 export function recordLinkFailure(context: Context, member: Member, probe: Probe): void {
   probe.faults += 1
   const { linkFaultProbes } = context.options

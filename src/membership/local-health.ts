@@ -34,7 +34,7 @@ export class LocalHealth {
     this.value = Math.min(this.max, this.value + by)
   }
 
-  /** Raises the score to `score`, unless it is higher already. */
+  /** Raises the score to at least `score`. */
   worsenTo(score: number): void {
     this.worsen(Math.max(0, score - this.value))
   }

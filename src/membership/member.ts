@@ -32,7 +32,6 @@ export interface MemberStatusFact {
 
 const RANK: Readonly<Record<MemberStatus, number>> = { unseen: 0, alive: 1, suspect: 2, dead: 3, left: 4 }
 
-/** Whether `fact` overrules the known one. */
 export function overrules(
   fact: MemberStatusFact,
   known: { readonly incarnation: Incarnation; readonly status: MemberStatus },
@@ -52,7 +51,7 @@ export class Member {
   /** 0 before the first message. */
   incarnation: Incarnation = incarnation(0)
   record: SignedRecord | undefined
-  /** The size of the encoded record, which is needed to split answers. */
+  /** The size of the encoded record, used to split replies into messages of the permitted size. */
   recordBytes = 0
   /** The member was dead or left for so long that it is shown as never seen. */
   isForgotten = false
@@ -87,7 +86,6 @@ export class Member {
     this.hash = peerHash(peer)
   }
 
-  /** Whether the member is part of the mesh now, even if it is suspected. */
   get isLive(): boolean {
     return this.status === 'alive' || this.status === 'suspect'
   }

@@ -35,7 +35,7 @@ import { Table } from './table.ts'
 interface MembershipInit extends ContextInit {
   /** Higher than in any earlier generation of this node; the driver keeps it on disk. At least 1. */
   readonly life: number
-  /** Includes this node. */
+  /** Must include this node. */
   readonly roster: MemberRoster
   /** Signs with this node's key. */
   readonly signRecord: SignRecord

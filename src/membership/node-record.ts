@@ -106,7 +106,7 @@ const gpuSchema = z.looseObject({
     .catch('withheld'),
   /** A reason code; missing for `free`. */
   reason: text,
-  /** Who uses the device, for display: a task id, or `4242 blender`. */
+  /** The user of the device, for display: a task id, or `4242 blender`. */
   held_by: text,
   /** The holder is a program of the machine's owner whose GPU memory use is within the allowance for a desktop. */
   small_holder: flag,

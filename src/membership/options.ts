@@ -70,8 +70,8 @@ export interface MembershipOptions {
    */
   readonly closedSuspicionMs: number
   /**
-   * When a node that knows of a suspicion only by gossip probes the member itself, as a multiple of the longest time to refute. By then
-   * all witnesses must be gone.
+   * When a node that knows of a suspicion only by gossip probes the member itself, as a multiple of the longest time to refute. If no
+   * verdict has arrived by then, all witnesses must have failed.
    */
   readonly fallbackTimes: number
   /**
@@ -89,14 +89,12 @@ export interface MembershipOptions {
 
   /** Lifeguard's S: the maximum local health score. 0: off. */
   readonly localHealthMax: number
-  /**
-   * A call or an answer that is this late is a sign of bad local health. After such a call, the deadlines that passed
-   * meanwhile do not count. Infinity: off.
-   */
+  /** A tick or an ack that is this late worsens local health. After a late tick, probe and suspicion deadlines are extended. Infinity: off. */
   readonly lateMs: number
   /**
-   * A call that is this late means that the process was suspended (sleep, SIGSTOP). It then probes all neighbours again before it accuses
-   * any member, and compares its table with theirs. That is too much work for a process that only waited for the CPU. Infinity: off.
+   * A tick that is this late means that the process was suspended (sleep, SIGSTOP). It then probes all neighbours again before it
+   * accuses any member, and compares its table with theirs. That is too much work for a process that only waited for the CPU. Infinity:
+   * off.
    */
   readonly absentAfterMs: number
 

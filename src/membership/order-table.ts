@@ -28,8 +28,8 @@ import {
  * - `new`: the order is in force now.
  * - `known`: it was in force already.
  * - `outranked`: another order of the same time is stricter, or the issuer is expelled.
- * - `older`: a later order is in force, so this one is an old message.
- * - `full`: there is no space, which cannot happen while all subjects are in the roster.
+ * - `older`: a later order is in force, so the merged order is stale.
+ * - `full`: the table has `LIMITS.ordersMax` orders, which cannot happen while all subjects are in the roster.
  */
 type Merged = 'new' | 'known' | 'outranked' | 'older' | 'full'
 
@@ -100,7 +100,7 @@ export class OrderTable {
     return [...this.held.values()]
   }
 
-  /** Removes the orders about a subject that has left for good. No node can bring them back. */
+  /** Removes the orders about a subject that has left for good. No peer can restore these orders by a sync. */
   forget(subject: PeerId): void {
     for (const field of ORDER_FIELDS) this.held.delete(keyOf({ subject, field }))
   }
@@ -159,7 +159,7 @@ export class OrderTable {
     return this.list().filter((order) => isMissing(rowOf(order)))
   }
 
-  /** Whether a table with these rows may have an order that this one lacks. */
+  /** Whether a table with these rows may have an order that the local table lacks. */
   lacksSomeOf(rows: readonly OrderRow[]): boolean {
     return rows.some(missingFrom(this.rows()))
   }

@@ -4,9 +4,7 @@
  */
 import type { PeerId } from '../base/index.ts'
 
-/**
- * FNV-1a over the characters, followed by `mix`, because the high bits of FNV-1a change little for small differences.
- */
+/** FNV-1a over the characters, followed by `mixHashBits`, because the high bits of FNV-1a change little for small differences. */
 export function peerHash(peer: PeerId): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < peer.length; at += 1) hash = Math.imul(hash ^ peer.charCodeAt(at), 0x01000193)

@@ -145,7 +145,7 @@ export class Prober {
   /** @returns the member that the answer is about, if a probe of it is under way. */
   relayed({ number, heardDirectly }: Relayed): Member | undefined {
     const member = this.underWay.get(number)
-    // The probe continues, because a slow answer is no fault of the link.
+    // Keep waiting for the direct ack, which may only be slow. Ending the probe now would count as a link fault.
     if (member?.probe !== undefined) member.probe.relayed = heardDirectly || member.probe.relayed === true
     return member
   }
@@ -251,7 +251,7 @@ export class Prober {
     }
   }
 
-  /** Chooses some neighbours at random that seem healthy. */
+  /** Chooses alive, connected neighbours at random for the indirect probes of `target`. */
   private chooseRelays(target: Member): Member[] {
     const { random, options } = this.context
     const able = this.table.neighbours.filter(
@@ -275,7 +275,7 @@ export class Prober {
   }
 }
 
-/** Whether there is an accusation that the member may not know. */
+/** Whether the member is suspected or considered dead, so that a ping has to carry the accusation. */
 function isAccused({ status, suspicion }: Member): boolean {
   return status === 'dead' || suspicion !== undefined
 }

@@ -12,9 +12,9 @@ const VARIATIONS = 4
 const RECENT = 8
 
 export class RoundTrip {
-  /** SRTT. */
+  /** SRTT in RFC 6298. */
   smoothedMs: number
-  /** RTTVAR. */
+  /** RTTVAR in RFC 6298. */
   variationMs: number
   private recentMs: number[]
   private isOld = false
@@ -42,7 +42,7 @@ export class RoundTrip {
     this.isOld = true
   }
 
-  /** RTO, without a minimum. */
+  /** RTO in RFC 6298, without its lower bound. */
   get timeoutMs(): number {
     return this.smoothedMs + VARIATIONS * this.variationMs
   }

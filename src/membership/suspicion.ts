@@ -16,7 +16,7 @@ import type { ChangeCause } from './events.ts'
 import type { Evidence } from './gossip.ts'
 import type { MembershipOptions } from './options.ts'
 
-/** More than any sensible `confirmationsMax`. Later accusers change nothing. */
+/** Larger than any sensible `confirmationsMax`, so further accusers could not shorten the suspicion timeout. */
 const ACCUSERS_KEPT = 16
 
 export class Suspicion {

@@ -1,5 +1,5 @@
 /**
- * The way from a failed probe to a verdict, based on this node's own probes and on the reports of others.
+ * Decides when a member becomes suspect or dead, based on this node's own probes and on the reports of others.
  *
  * A *witness* has probed the member itself without an answer. Only witnesses report a suspicion, confirm each other, wait for the
  * refutation and declare the member dead; all other nodes follow them. In SWIM and memberlist, every node that hears of a

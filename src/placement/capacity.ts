@@ -38,7 +38,7 @@ export function capacityObjection(task: PlacementTask, candidate: Candidate): Re
   const need = reservationOf(task.resources)
   if (need === undefined) return undefined
   const { capacity } = candidate
-  // A filler's core only needs to be counted, and this node can do the counting for an older worker.
+  // An array member without a reservation (`isFiller`) only counts as one core, which this node can track for an older worker.
   const mayBeUncounted = task.isFiller === true && need.memoryMib === 0
   if (capacity === undefined || !(capacity.isCounted || mayBeUncounted)) return 'reservations_missing'
   const missing = findShortResource(need, capacity.total)
@@ -51,7 +51,10 @@ export function capacityObjection(task: PlacementTask, candidate: Candidate): Re
   return lack === undefined ? capacity.shortage : `${lack}_taken`
 }
 
-/** No overbooking on an older worker, which would start all array members at once, or where other submitters would queue behind them. */
+/**
+ * The amount that one task books: its reservation divided by `overbooking`. The full reservation is booked on an older worker, which
+ * would start all array members at once, and on a worker where other submitters would queue behind them.
+ */
 function shareOf(
   { overbooking = 1 }: PlacementTask,
   need: ResourceAmount,

@@ -45,7 +45,7 @@ export function chooseGpusForTask(resources: Resources, gpus: readonly Device[])
     (device) => whyNot(device, resources) === undefined,
   )
   const sets = linkedSets(usable, resources).filter((set) => set.length >= count)
-  // The smallest set that is large enough is used, so that larger sets stay complete.
+  // Use the smallest sufficient set of GPUs, so that larger sets stay available for larger tasks.
   const [best] = sets.toSorted((one, other) => one.length - other.length)
   if (best === undefined) return undefined
   return { devices: best.toSorted(compareDevices).slice(0, count), left: usable.length - count }

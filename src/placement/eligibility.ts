@@ -34,7 +34,7 @@ export function findObjections(
   if (!candidate.self) objectToWorker(found, candidate)
   if ((!isOwn || policy.sparesHome === true) && refusesOthers(candidate)) found.push('worker_refuses_remote')
   if (!candidate.self) {
-    // A function is code of the node's owner, and needs no sandbox.
+    // A function call needs no sandbox, because the worker's owner registered its code.
     if (candidate.noSandbox !== undefined && task.function === undefined) found.push(candidate.noSandbox)
     if (task.commandBytes > candidate.commandBytesMax) found.push('command_too_large')
     if (task.isForNow && candidate.machine !== undefined && !candidate.hasTerminals)

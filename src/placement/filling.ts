@@ -4,7 +4,10 @@ import { isShortage, type NodeId, type PeerId, type Reason, reservationOf } from
 import { findObjections } from './eligibility.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
 
-/** Short-lived objections. Suspicion is one: a machine that has just woken or lost a connection briefly suspects its peers. */
+/**
+ * Short-lived objections. `worker_suspect` is short-lived because a machine that has just woken or lost a connection briefly suspects
+ * its peers.
+ */
 const BRIEF: ReadonlySet<Reason> = new Set<Reason>([
   'cores_taken',
   'memory_taken',
@@ -44,8 +47,8 @@ export function countEligibleCores(
 }
 
 /**
- * The workers at which a waiting task queues: those that lack only free cores or memory. A filler does not queue where only this node's
- * tasks block it, because it is the smallest of them and this node sees them end.
+ * The workers at which a waiting task queues: those that lack only free cores or memory. An array member without a reservation
+ * (`isFiller`) does not queue behind only this node's tasks: no task is smaller, and this node sees its own tasks end.
  */
 export function findWorkersToQueueAt(
   task: PlacementTask,

@@ -21,7 +21,7 @@ export function resolveGpuKind(
   return (now ?? choices.find(({ reason }) => reason !== 'too_few_machines'))?.kind ?? 'nvidia'
 }
 
-/** A worker that has never reported its hardware may have the NVIDIA GPU that the task was written for. */
+/** A worker that has never reported its hardware counts as NVIDIA, because it may have the GPU that the task was written for. */
 function hasOnlyAmd(candidates: readonly Candidate[]): boolean {
   const workers = candidates.filter(({ isSubmitter, barredBy }) => !isSubmitter && barredBy !== 'retired')
   const kinds = new Set(

@@ -35,7 +35,7 @@ export function gpusToClear(
   return wanted
 }
 
-/** The cleared GPUs count as on probation, so that free ones are taken first. */
+/** The node with all models unloaded. Their GPUs get the state `probation`, so that placement prefers GPUs that are already free. */
 function withoutModels(node: Candidate): Candidate {
   const cleared = (gpu: Device): Device =>
     isServing(gpu) ? { ...gpu, state: 'probation', reason: undefined, freeMib: gpu.memoryMib } : gpu

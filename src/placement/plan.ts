@@ -34,7 +34,7 @@ export interface PlacementTask {
   readonly isForNow: boolean
   /** A rollout is under way, and its stage does not include the task. */
   readonly isOutsideCanary?: boolean
-  /** The task may begin elsewhere when its machine is lost. `unless-bound`: its submitter can promise that it will not. */
+  /** The task may restart on another machine when its worker is lost. `unless-bound`: not if the attempt is bound (`task/binding.ts`). */
   readonly moves?: 'always' | 'unless-bound' | undefined
   /** The machines rejected by feature filters, each with a human-readable reason. */
   readonly rejected?: ReadonlyMap<PeerId, string>
@@ -42,7 +42,7 @@ export interface PlacementTask {
   readonly adminsOnly?: boolean | undefined
   /** A folder is uploaded with the command. */
   readonly hasFiles: boolean
-  /** Size of this folder; 0 when it is not known. */
+  /** The size of the uploaded folder; 0 when it is not known. */
   readonly filesBytes: number
 }
 
@@ -53,14 +53,14 @@ export interface Machine {
   readonly cuda: string | undefined
   readonly cpus: number | undefined
   readonly labels: readonly string[]
-  /** The names in its `[paths]`. */
+  /** The names in the `[paths]` section of the machine's settings. */
   readonly paths?: readonly string[] | undefined
   /** The reasons why the NVIDIA and the AMD GPUs of the machine are unknown. */
   readonly gpuProblem?: Reason | undefined
   readonly amdProblem?: Reason | undefined
-  /** The kinds of its GPUs, also of those whose driver has a problem. */
+  /** The kinds of the machine's GPUs, including GPUs whose driver has a problem. */
   readonly gpuKinds?: readonly GpuKind[]
-  /** Its container engine. */
+  /** The container engine: `podman` or `docker`. */
   readonly engine?: string | undefined
   readonly isEngineDown?: boolean
   /** See `findLimitBlockers`. */
@@ -77,7 +77,7 @@ export interface Capacity {
   readonly reserved: ResourceAmount
   /** The share taken by short array members, several of which are offered for the same core. */
   readonly overbooked: ResourceAmount
-  /** Tasks that have reserved cores, and those that have not. */
+  /** The number of tasks with reserved cores. `plainTasks` counts the tasks without. */
   readonly reservingTasks: number
   readonly plainTasks: number
   /** Other submitters' tasks run on the worker, or its reservation queue is not empty. */
@@ -108,7 +108,7 @@ export interface Candidate {
   readonly sleep?: MachineSleepState | undefined
   /** The admin order that keeps new tasks from the node; `undefined` when there is none. */
   readonly barredBy: 'quarantined' | 'retired' | 'maintenance' | undefined
-  /** Why the node takes only tasks that name it, besides those that it places itself. */
+  /** Why the node takes a task of another submitter only if the task requests the node by name. */
   readonly onlyByName?: 'frozen' | 'workstation' | undefined
   /** Whether the node's version is too old for the mesh, so that it gets no leases. */
   readonly isOutdated: boolean
@@ -127,13 +127,13 @@ export interface Candidate {
   readonly runningTasks: number
   /** The size of the largest command that the node accepts. */
   readonly commandBytesMax: number
-  /** Whether the node can give terminals to commands. */
+  /** Whether the node can run a command in a pseudo-terminal. */
   readonly hasTerminals: boolean
   /** Whether the node can be one of several machines of a task. */
   readonly joinsGroups?: boolean
   /** The node's leases may last longer than other nodes assume. */
   readonly hasUnreliableClock?: boolean
-  /** Its setting `lease.bind` is off. */
+  /** The node's setting `lease.bind` is off. */
   readonly needsLeases?: boolean
   readonly knowsImages?: boolean
   readonly takesSecrets?: boolean
@@ -220,7 +220,7 @@ export type PlacementChoice =
       readonly reason: Reason
       /** The node that is closest to being eligible, if all reasons against it can go away by themselves. Then the task can wait. */
       readonly nearest: { readonly nodeId: NodeId; readonly reasons: readonly Reason[] } | undefined
-      /** For a task that needs several machines, those that it waits for. */
+      /** For a task that needs several machines, the machines that it waits for. */
       readonly group?: Machines
     }
 

@@ -31,7 +31,7 @@ export const WORSE_SCORE_REASONS: readonly (readonly [part: keyof Score, reason:
 ]
 
 const LINK_POINTS = { local: 0, lan: 0, overlay: 2, cloud: 8 } as const
-/** Smaller differences are random, so all nodes in one local network stay equal. */
+/** The round-trip time that costs one point. Smaller differences are noise, and must not rank the nodes of one LAN. */
 const RTT_STEP_MS = 20
 const RTT_POINTS_MAX = 8
 const OWNER_POINTS = { first: -8, normal: 0, last: 1000 } as const
@@ -42,7 +42,7 @@ const BATTERY_POINTS = 2000
 const SPARE_GPU_POINTS = 4
 /** The step between common sizes of GPU memory: 8, 16, 24, 32, 48 and 80 GiB. */
 const SPARE_MEMORY_STEP_MIB = 8 * 1024
-/** More than a free card gets for its spare memory or for a path through an overlay network. */
+/** The penalty for an APU. It exceeds the points that a free discrete GPU gets for spare memory or an overlay network. */
 const APU_POINTS = 20
 /** The GPU had errors recently, so any other GPU is preferred. */
 const PROBATION_POINTS = 100

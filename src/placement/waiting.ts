@@ -7,7 +7,7 @@
  *
  * A task that fits on no node is skipped, so that no GPU stays idle for it. To keep smaller tasks from overtaking it for ever, the node that is closest to
  * fitting is reserved for it after `LIMITS.passedOverMsMax`. That node then gets no other tasks with GPUs. For cores and memory,
- * the line at each worker does this (`node/worker/reservation-line.ts`).
+ * the reservation queue at each worker prevents starvation (`node/worker/reservation-line.ts`).
  */
 
 import { LIMITS, type PeerId, present, type TaskId } from '../base/index.ts'
@@ -28,7 +28,7 @@ export interface TaskAwaitingPlacement {
 
 /** A session's current usage, for fair scheduling. */
 export interface SessionShare {
-  /** GPUs of its running tasks. A task without GPUs counts as one. */
+  /** The number of GPUs that the session's running tasks use. A task without GPUs counts as one. */
   readonly atWork: number
   /** The sequence number of the session's latest placement; 0 if it had none. */
   readonly lastTurn: number

@@ -228,7 +228,7 @@ export class RaftCore {
     this.leadership?.progress.get(peer)?.tellCommit()
   }
 
-  /** Everything after `index`, which is not before the base. It includes entries that are not committed. */
+  /** All entries after `index`, including uncommitted ones. `index` must not be before the base of the log. */
   entriesAfter(index: LogIndex): readonly Entry[] {
     return this.state.log.slice(logIndex(index + 1), Number.POSITIVE_INFINITY)
   }
@@ -322,12 +322,12 @@ export class RaftCore {
     this.compaction = base
   }
 
-  /** The same as in `status`, but cheap enough to be read with every request. */
+  /** Equals `status.role`, but is cheap enough to be read with every request. */
   get role(): Role {
     return this.state.role.role
   }
 
-  /** See `role`. */
+  /** Equals `status.leader`, but is cheap enough to be read with every request. */
   get leader(): PeerId | undefined {
     return this.state.leader
   }

@@ -11,7 +11,7 @@ import { HANDLED, type RaftState } from './state.ts'
 
 type LeaderRequest = AppendRequest | HeartbeatRequest | InstallSnapshot
 
-/** The request's term is the current one. */
+/** The caller has made sure that `request.term` equals `state.term`. */
 export function onAppendRequest(state: RaftState, request: AppendRequest): StepResult {
   const { log } = state
   // After two concurrent takeovers, the later one has the longer log and wins.
@@ -55,15 +55,15 @@ function contradicts(log: RaftLog, entries: readonly Entry[]): boolean {
   return last.term > present(log.termAt(log.commitIndex), 'term of what is committed')
 }
 
-/** The request's term is the current one. */
+/** The caller has made sure that `request.term` equals `state.term`. */
 export function onHeartbeatRequest(state: RaftState, request: HeartbeatRequest): StepResult {
   if (isSecondLeader(state, request)) {
     // A heartbeat does not show whose log is longer. Move to the next term, where the leader's first message will show it.
     if (leadsAlone(state)) state.becomeFollower(term(state.term + 1), undefined)
     return { outcome: 'refused', reason: 'second-leader' }
   }
-  // The leader has seen this log match its own up to that index. If the entry is missing, one of the two servers has
-  // lost its log.
+  // The leader has seen this log match its own up to `request.commitIndex`. If the entry is missing, one of the two servers has lost its
+  // log.
   if (request.commitIndex > state.log.lastIndex) return { outcome: 'refused', reason: 'beyond-log' }
   follow(state, request, request.pace)
   state.learnCommit(request.commitIndex)
@@ -76,10 +76,10 @@ export function onHeartbeatRequest(state: RaftState, request: HeartbeatRequest):
 }
 
 /**
- * The request's term is the current one. If everything in the snapshot is committed here, it is not needed. If the log
- * has the snapshot's last entry, all entries before it are the same too (Log Matching), and only the commit index is
- * new. Otherwise the whole log is dropped before the snapshot is stored (figure 13, 7), because it conflicts with the
- * leader's log or ends before that begins.
+ * The caller has made sure that `request.term` equals `state.term`. If everything in the snapshot is committed here, it is not needed.
+ * If the log has the snapshot's last entry, all entries before it are the same too (Log Matching), and only the commit index is new.
+ * Otherwise the whole log is dropped before the snapshot is stored (figure 13, 7), because it conflicts with the leader's log or ends
+ * before that begins.
  */
 export function onInstallSnapshot(state: RaftState, request: InstallSnapshot): StepResult {
   if (isSecondLeader(state, request)) return { outcome: 'refused', reason: 'second-leader' }

@@ -36,7 +36,7 @@ export class Leadership {
   pace = 1
   /** The pace that voters and learners expect: that of the last heartbeat, or 1 after any other message. */
   toldPace = { voters: 1, learners: 1 }
-  /** Heartbeats are sent with the next `Ready`. As a flag, they cannot pile up if that is delayed. */
+  /** Heartbeats are sent with the next `Ready`. A flag is used so that heartbeats do not pile up while the `Ready` is delayed. */
   isHeartbeatDue = false
   /** The newest heartbeat round that was started. */
   heartbeatRound = 0

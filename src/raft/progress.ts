@@ -1,5 +1,5 @@
 /**
- * What a leader knows about one follower's log, and how fast it may send (thesis §10.2.1; etcd's `tracker`).
+ * A leader's view of one follower's log, and flow control for that follower (thesis §10.2.1; etcd's `tracker`).
  *
  * `probe`: the leader does not know where the two logs meet. It sends one message, and waits for its answer or for that
  * of the next heartbeat.
@@ -174,7 +174,7 @@ export class Progress implements ProgressView {
     if (this.mode === 'probe') this.nextIndex = logIndex(Math.max(this.nextIndex, baseIndex + 1))
   }
 
-  /** The follower has everything up to `matchIndex`. Returns whether this is new. */
+  /** The follower has everything up to `matchIndex`. Returns whether the match index has advanced. */
   accepted(matchIndex: LogIndex, baseIndex: LogIndex): boolean {
     const hasAdvanced = matchIndex > this.matchIndex
     if (this.mode !== 'replicate' && matchIndex >= this.matchIndex) {

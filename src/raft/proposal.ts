@@ -30,9 +30,7 @@ export type ProposalRefusal =
   /** No voter, more than `LIMITS.raftVotersMax`, too many learners, or one peer in both lists. */
   | 'invalid-change'
 
-/**
- * `accepted`: the transfer has begun. Whether the other server took over is known from the role change, or its absence.
- */
+/** `accepted`: the transfer has begun. A role change in a later `Ready` shows that the target has taken over. */
 export type TransferResult =
   | { readonly accepted: true }
   | NotLeader

@@ -76,8 +76,7 @@ function sendHeartbeats(state: RaftState, leadership: Leadership): void {
   leadership.toldPace = { voters: pace, learners: isForAll ? pace : toldPace.learners }
   leadership.isHeartbeatDue = false
   leadership.heartbeatElapsed = 0
-  // Reads that arrived since the last round need a new one, because an answer to the last round may be older than they
-  // are.
+  // New reads need a new heartbeat round, because a follower may have answered the last round before the reads arrived.
   leadership.heartbeatRound = leadership.reads.at(-1)?.round ?? leadership.heartbeatRound
   const isForSilent =
     state.options.heartbeats === 'when-silent' && pace === 1 && leadership.reads.length === 0

@@ -36,8 +36,7 @@ export function restoreRaftState(init: RestoreInit): RaftState {
   // The saved commit index may be lower than the applied one, because it is only written together with other changes.
   const commitIndex = logIndex(Math.max(hardState.commitIndex, appliedIndex))
   const log = new RaftLog(saved.base, saved.entries, commitIndex, appliedIndex)
-  // The newest configuration is in effect, committed or not. Those after the newest committed one may still be
-  // replaced.
+  // The newest configuration is in effect, committed or not. An uncommitted configuration may still be replaced.
   const configurations = savedConfigurations(saved)
   configurations.commitTo(commitIndex)
   return new RaftState({ self, options, random, log, configurations, hardState })

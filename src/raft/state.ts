@@ -41,7 +41,7 @@ export class RaftState {
   readonly options: RaftOptions
   readonly log: RaftLog
   private readonly random: Random
-  /** Never falls. It is persisted before any message with it leaves. */
+  /** Never decreases. A new term is persisted before any message that carries it is sent. */
   term: Term
   /** The server that got this server's vote in `term`. */
   vote: PeerId | undefined
@@ -63,7 +63,7 @@ export class RaftState {
   pendingSnapshot: Snapshot | undefined
   /** Messages that may be sent at once. */
   messages: RaftMessage[] = []
-  /** Messages that depend on the state in memory. They wait until that is on the disk. */
+  /** Messages that may be sent only after the current term, vote and log are on disk. */
   messagesAfterPersist: RaftMessage[] = []
   /** For the next `Ready`. */
   snapshotsWanted: PeerId[] = []

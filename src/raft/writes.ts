@@ -80,8 +80,8 @@ export class RaftWriteTracker {
   }
 
   /**
-   * A snapshot replaces the state machine's records, so its write, and every write after it, waits for an apply under
-   * way.
+   * Whether a write may begin. A pending snapshot replaces the state machine's records, so it blocks all writes while entries are being
+   * applied.
    */
   private get isFree(): boolean {
     const waitsForApply = this.state.pendingSnapshot !== undefined && this.state.log.isApplying

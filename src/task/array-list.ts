@@ -29,7 +29,7 @@ export const buildTaskRowDeletions = (record: TaskRecord): readonly JournalWrite
     value: undefined,
   }))
 
-/** See `readableRecords`. */
+/** Decodes all tasks of the journal. A record that cannot be read is passed to `unreadable` and skipped. */
 export function decodeJournalTasks(
   journal: readonly JournalRecord[],
   unreadable: (key: string, error: CodedError) => void,

@@ -27,8 +27,8 @@ interface OutcomeParts {
 export class AttemptOutcome {
   private readonly parts: OutcomeParts
   /**
-   * The submitter was restarted, so nothing reads the output of its attached tasks any more. An attached task that
-   * ended for this reason does not begin again.
+   * The submitter was restarted, so nothing reads the output of its attached tasks any more. An attached task that its worker stopped
+   * with `submitter-lost` is then not restarted.
    */
   private wasRestarted = false
 
@@ -181,7 +181,7 @@ export class AttemptOutcome {
     const { attached } = recorder.record
     const mayGoOn = mayStartNewAttempt(recorder.record)
     const detail = this.describeStop(outcome)
-    // This holds for a cancelled task too: no end is reported while something may still execute.
+    // Even a cancelled task waits here, because a task must not be reported as ended while its processes may still run.
     if (!outcome.quiet) return fallback.begin('local_execution_ended', detail)
     // A late lease renewal or a killed guardian is not the fault of the task or its client, so the task may run again.
     const isAccident = outcome.cause === 'lease-lost' || outcome.cause === 'guardian-lost'

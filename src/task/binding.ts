@@ -28,7 +28,7 @@ interface VoterFacts {
   readonly isWorker: boolean
 }
 
-/** What the submitter knows of the mesh. */
+/** The submitter's view of the mesh. */
 interface BindFacts {
   readonly isAtHome: boolean
   readonly hasUnreliableClock?: boolean

@@ -77,7 +77,10 @@ export class BoundAttempt {
     this.recorder.finish(state, { reason, error: `${why}; ${mayRunText(nodeId)}` })
   }
 
-  /** The worker enforces the deadline itself. Allow a grace period, in case it reconnects with a result from before the deadline. */
+  /**
+   * Abandons an overdue task whose worker is unreachable. The worker enforces the deadline itself, so this node first waits
+   * `LIMITS.overdueWorkerMsMax` in case the worker reconnects with a result from before the deadline.
+   */
   private endWhenOverdue(): void {
     const { deadlineUnixMs = Number.POSITIVE_INFINITY, cancelRequested } = this.recorder.record
     const { awaySinceUnixMs, nodeId } = this.attempt.current

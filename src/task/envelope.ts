@@ -74,7 +74,7 @@ function payloadOf({
   } catch (cause) {
     throw new CodedError('wire.malformed', { what: 'envelope payload', reason: 'not JSON' }, { cause })
   }
-  // An intersection of the two schemas takes twice as long.
+  // The schemas are applied separately, because parsing with their intersection takes twice as long.
   const [parsed, work] = [payloadSchema.safeParse(value), workSchema.safeParse(value)]
   if (parsed.success && work.success) {
     const { resources, priority, shared } = parsed.data

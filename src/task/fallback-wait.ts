@@ -23,7 +23,7 @@ export class FallbackWait {
   private readonly placeAnew: () => void
   /** Whether the authority was out of reach at the last request for a lease. */
   private isAuthorityAway = false
-  /** Whether this wait has asked for a lease. */
+  /** Whether a lease was requested since the task entered `fallback`. */
   private hasAsked = false
 
   /** @param placeAnew runs placement again, for a task that this node may be unable to run itself. */
@@ -43,7 +43,7 @@ export class FallbackWait {
     return this.recorder.record.state === 'fallback'
   }
 
-  /** Gives the attempt up, or adds a reason when that has already happened. */
+  /** Gives the attempt up. If the task is already in `fallback`, records the new reason. */
   begin(reason: Reason, detail: string): void {
     const wasWaiting = this.isWaiting
     this.attempt.giveUp()
@@ -113,7 +113,10 @@ export class FallbackWait {
     this.endsOrIsPlacedAgain()
   }
 
-  /** The lease that this node granted the worker has expired. After a cancel this can precede giving up the attempt, because renewals go unanswered. */
+  /**
+   * The lease that this node granted the worker has expired. A cancelled task may not be in `fallback` yet: its lease expires because
+   * this node stops answering renewals.
+   */
   spanOver(): void {
     const isAwaited = this.isWaiting || this.recorder.record.cancelRequested
     if (!isAwaited || !this.attempt.isTerminated) return

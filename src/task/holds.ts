@@ -67,7 +67,7 @@ export function endsHold(
   }
   const left = after.filter(({ taskId }) => taskId !== event.taskId)
   recorder.update({ after: left })
-  // Persist this, because the finished dependency's record may be gone after a restart.
+  // Persist the remaining dependencies, because the finished dependency's record may be gone after a restart.
   recorder.mustWrite()
   return state === 'queued' && left.length === 0
 }

@@ -220,11 +220,11 @@ export const outcomeSchema = z.object({
   inputBytes: positive.optional(),
   /** Additive: how long the execution ran, by the clock of the worker. */
   ranMs: count.optional(),
-  /** Additive: what the command has used. A peak is missing when the command was too short to measure it. */
+  /** Additive: the command's CPU time and peak memory. A peak is missing when the command was too short to measure it. */
   usage: usageSchema.optional(),
   /** Additive: how long the worker slept or stood still shortly before this end. */
   sleptMs: positive.optional(),
-  /** Additive: what the command made or changed in the uploaded folder. The worker keeps it for the submitter. */
+  /** Additive: the files that the command created or changed in the uploaded folder. The worker keeps them for the submitter. */
   files: z
     .object({
       files: count,

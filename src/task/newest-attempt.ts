@@ -112,7 +112,7 @@ export class NewestAttempt {
     return this.mayExecute && this.value?.bound !== undefined
   }
 
-  /** Whether nothing but a report of the worker can prove that the attempt is over. */
+  /** Whether only a report from the worker can prove that the attempt is over. */
   get needsReport(): boolean {
     return this.outlivesLease && this.spanEndsAt === undefined
   }
@@ -265,7 +265,7 @@ export class NewestAttempt {
     this.recorder.do({ type: 'reach', peer: this.current.peer })
   }
 
-  /** A worker that has lost the attempt reports that only in response to a repeated offer. */
+  /** Repeats the offer when the worker reconnects. A worker that has lost the attempt reports the loss only by refusing the offer. */
   offerAgainOnContact(): void {
     this.mustRepeatOffer = true
   }
@@ -287,7 +287,7 @@ export class NewestAttempt {
     this.mustRepeatOffer = false
   }
 
-  /** Sent as an answer to the worker, or repeated because it may have missed the first one. */
+  /** Sends a cancel in reply to a message from the worker, or again in case the first cancel was lost. */
   sendCancel(): void {
     const reason = this.recorder.record.cancelRequested ? 'cancelled_by_user' : 'superseded'
     this.send(cancelMessage(this.recorder.record, this.current, reason))

@@ -23,7 +23,7 @@ const recordSchema = z.object({
     .optional(),
   /** Names a bound attempt that has no lease. */
   serial: z.number().optional(),
-  /** The submitter begins no other attempt until this one is reported, so a lease that runs out does not end it. */
+  /** The submitter begins no other attempt until this attempt's end is reported, so the attempt continues when its lease expires. */
   isBound: z.boolean().optional(),
   ttlMs: z.number().optional(),
   leaseStart: leaseStartSchema.optional(),

@@ -105,7 +105,7 @@ export class OfferedTask {
     }
   }
 
-  /** Handles the first offer, and a repetition of it because the answer was lost. */
+  /** Starts the attempt on the first offer. A repeated offer means that an answer was lost, and gets the current state. */
   private onOffered(): void {
     const { state } = this.current
     if (state === 'ended') this.report()
@@ -131,7 +131,7 @@ export class OfferedTask {
     this.reportStarted()
   }
 
-  /** A submitter that was restarted or gave the attempt up answers `started` with a cancel. */
+  /** Repeats the last report. A submitter that was restarted or gave the attempt up answers `started` with a cancel. */
   private repeat(): void {
     const { state } = this.current
     if (state === 'running' || state === 'ending') this.reportStarted()

@@ -29,9 +29,7 @@ export function receiveOutput(
 export const missingBefore = ({ outputBytes }: Attempt, offset: number): number =>
   Math.max(0, offset - outputBytes)
 
-/**
- * Restores the count after a restart. `outputEnd` is where the log ends on disk; the attempt began there or earlier.
- */
+/** Restores `outputBytes` after a restart. `outputEnd` is where the log ends on disk; the attempt began there or earlier. */
 export function recoverOutput(attempt: Attempt, outputEnd: number): Attempt {
   return { ...attempt, outputBytes: outputEnd - attempt.outputBase }
 }

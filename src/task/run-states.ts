@@ -1,6 +1,6 @@
 /**
- * The five run states of the legacy contract, with their times. The states of the two cores are more detailed; the log
- * of events, the journal and other tools use these.
+ * The five run states of the legacy contract, with their times. The event log, the journal and other tools use these states, not the
+ * more detailed states of submitter and worker.
  */
 import { z } from 'zod'
 import type { UnixMs } from '../base/index.ts'

@@ -53,7 +53,7 @@ export function secretsIn(work: Work | undefined): readonly (readonly [string, s
 
 const SECRET_NAME =
   /KEY|TOKEN|SECRET|PASS|PW|PHRASE|CRED|AUTH|PRIVATE|SEED|MNEMONIC|SALT|COOKIE|SESSION|HOOK|DSN|PIN/i
-/** Such as `production`, `resnet50`, `Llama` and `8000`. */
+/** Matches values that are unlikely to be credentials, such as `production`, `resnet50`, `Llama` and `8000`. */
 const ORDINARY_WORD = /^([A-Z]?[a-z]{0,14}|[A-Z]{1,10})\d{0,5}[A-Za-z]?$/
 
 /**

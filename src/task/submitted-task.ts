@@ -200,7 +200,7 @@ export class SubmittedTask {
     if (this.record.state !== 'placing') return
     const outcome = this.record.attempt?.outcome
     if (!isContainerProblem(outcome)) return this.recorder.finish('failed', { reason, error: detail })
-    // No other machine can try, so the failure on the last one is the result.
+    // No other machine can try, so the last machine's container error becomes the task's result.
     this.recorder.update({ outcome })
     this.attempt.change({ outcome: undefined })
     this.recorder.finish('failed', { reason: 'cannot_start', error: outcome.error })
@@ -269,7 +269,7 @@ export class SubmittedTask {
     if (this.record.state !== 'leasing') return
     if (reason !== 'worker_lost')
       return this.tryWithout(reason, `gets no lease for the task: ${detail}`, this.waitsAfter(reason))
-    // Retry: the connection may be switching network paths, and a task submitted a second later would also wait for that.
+    // Retry, because the connection may be switching network paths. A task submitted a second later would wait for the new path too.
     const { on, mayBind } = this.record
     if (on !== undefined && mayBind === true && ++this.unanswered <= PLACEMENTS_MAX)
       return this.place({ detail: `${this.attempt.current.nodeId} does not answer` })
@@ -339,7 +339,7 @@ export class SubmittedTask {
     return wasOffered && attempt?.peer === from && isSameAttempt(attempt, attemptNameIn(message))
   }
 
-  /** A worker refuses an offer only when it knows nothing of the attempt, so nothing of it runs there. */
+  /** A worker refuses an offer only when it knows nothing of the attempt, so no process of the attempt runs on that worker. */
   private onRefused(detail: string): void {
     const { state, attached } = this.record
     if (!this.attempt.mayExecute) return
@@ -377,7 +377,7 @@ export class SubmittedTask {
 
   /**
    * No node executes the attempt or will begin it under this lease, so the lease is given back.
-   * @returns whether that ends the task.
+   * @returns whether the task has ended, because it was cancelled.
    */
   private giveUpUnexecuted(isUnbegun: boolean): boolean {
     const { leaseId } = this.attempt.current

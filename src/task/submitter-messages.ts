@@ -7,8 +7,8 @@ import { type Attempt, isInInterruptGracePeriod, type TaskRecord } from './task-
 import { describeWork } from './work.ts'
 
 /**
- * @param isRemote whether the worker is another node. Only then can submitter and worker lose each other, so only then
- * is there a second lease.
+ * @param isRemote whether the worker is another node. Only a remote worker can lose contact with the submitter, so only it gets the
+ * submitter's lease.
  * @param isBound whether the worker may be told that the attempt is bound.
  * @param isShared whether the worker may show the task to admins.
  */

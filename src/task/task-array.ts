@@ -87,7 +87,10 @@ export const hasMembersToCreate = (
 ): boolean =>
   array !== undefined && array.next < sizeOf(array) && !cancelRequested && now < (deadlineUnixMs ?? now + 1)
 
-/** Creating a member needs no write of the array, because a restarted node finds it by id. A member's end does; it stays journalled until then. */
+/**
+ * The array's record is not written when a member is created, because a restarted node finds the member by its id. The record is
+ * written when a member ends, and the member stays in the journal until that write.
+ */
 export function onArrayEvent(
   recorder: TaskRecorder,
   event: Extract<SubmitterEvent, { type: 'member-made' | 'member-ended' | 'members-checked' }>,

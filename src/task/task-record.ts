@@ -59,13 +59,13 @@ const attemptSchema = z.object({
   bound: branded<BindCause>().optional(),
   /** Set while the worker of a bound attempt is out of reach. */
   awaySinceUnixMs: unixMs.optional(),
-  /** An admin has revoked its lease. */
+  /** An admin has revoked the attempt's lease. */
   isRevoked: z.boolean().optional(),
   /** It is certain that the command was never started. */
   isUnbegun: z.boolean().optional(),
   /** The worker reported the end late, which shows that it has since restarted or reconnected. */
   isReportedLate: z.boolean().optional(),
-  /** The worker's report of an end that did not end the task. */
+  /** The outcome that the worker reported, if it ended only this attempt and not the task. */
   outcome: outcomeSchema.optional(),
 })
 
@@ -103,7 +103,7 @@ const downloadStateSchema = z.object({
   moreBeside: z.number().optional(),
   /** Result files that were not allowed to be written to their destination. */
   refused: z.array(z.string()).optional(),
-  /** Files that the command deleted, and that are still here. */
+  /** Files that the command deleted on the worker, but that were kept in the local folder. */
   stayed: z.array(z.string()).default([]),
   atUnixMs: unixMs.optional(),
   /** Why the files have not been downloaded yet. */
@@ -150,7 +150,7 @@ const folderSchema = z.object({
   followsEdits: z.boolean().optional(),
   /** Each attempt and member uploads the folder's current state. Versions up to 0.3 set this for all tasks with retries, members or `--after`. */
   followsChanges: z.boolean().optional(),
-  /** Absent until the results have been asked for. */
+  /** The download state of the result files. Absent until the download is first requested. */
   home: downloadStateSchema.optional(),
 })
 
@@ -198,9 +198,9 @@ const recordSchema = z.object({
   idempotencyKey: z.string(),
   scope: z.string(),
   work: workSchema,
-  /** What the user calls the task. */
+  /** The name that the user gave the task. */
   name: z.string().optional(),
-  /** The array or group of which it is a member. */
+  /** The array or group that this task belongs to. */
   partOf: branded<TaskId>().optional(),
   /** An array member that counts as one core although the user reserved none. */
   isFiller: z.boolean().optional(),
@@ -227,7 +227,7 @@ const recordSchema = z.object({
   retries: z
     .object({ max: z.number(), failedOn: z.array(branded<PeerId>()), atUnixMs: unixMs.optional() })
     .optional(),
-  /** The tasks that it still waits for. */
+  /** The dependencies that have not ended yet. */
   after: z
     .array(z.object({ taskId: branded<TaskId>(), anyEnd: z.boolean() }))
     .readonly()
@@ -244,7 +244,10 @@ const recordSchema = z.object({
    * continues while its submitter is offline.
    */
   attached: z.boolean().default(true),
-  /** What happens when the chosen node cannot finish the task: `local` runs it on the submitter, `none` fails it, `wait` waits for that node. */
+  /**
+   * The policy for a task that its chosen node cannot finish: `local` runs it on the submitter, `none` fails it, `wait` waits for that
+   * node.
+   */
   fallback: z.enum(FALLBACKS).default('local'),
   /** The user has asked for neither `local` nor `none`, so attempts may be bound. */
   mayBind: z.boolean().optional(),
@@ -269,7 +272,7 @@ const recordSchema = z.object({
   declined: z.number().optional(),
   /** The causes for which the mesh itself ended attempts. */
   stops: z.array(endCauseSchema).default([]),
-  /** Bytes of standard input that a command has read. They are gone, so the task cannot begin again. */
+  /** Bytes of standard input that a command has read. Input cannot be replayed, so a task that has read any is not restarted. */
   inputRead: z.number().optional(),
   refusedBy: z.array(branded<PeerId>()),
   cancelRequested: z.boolean(),
@@ -333,7 +336,7 @@ export const isInInterruptGracePeriod = ({ isInterrupted, isEscalated, attempt }
 
 export type TaskChange = TaskRecord['history'][number]
 
-/** The fields of a record that its submission decides. */
+/** The fields of a task record that are set at submission. */
 export type TaskSpec = Pick<
   TaskRecord,
   | 'work'
@@ -359,7 +362,6 @@ export type TaskSpec = Pick<
   | 'group'
 >
 
-/** A fresh record in state `queued`. */
 export function newTaskRecord(
   init: TaskSpec &
     Pick<TaskRecord, 'taskId' | 'idempotencyKey' | 'scope' | 'continuesTrace' | 'createdUnixMs'>,

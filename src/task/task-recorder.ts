@@ -51,7 +51,6 @@ export class TaskRecorder {
     this.mustBeWritten = false
   }
 
-  /** Returns the effects of the event. */
   takeEffects(): readonly SubmitterEffect[] {
     const { effects, current: record } = this
     return this.mustBeWritten ? [{ type: 'journal', record }, ...effects] : effects

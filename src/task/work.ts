@@ -16,7 +16,7 @@ const filesSchema = z.object({
     .optional(),
   /** The name of the folder, which its copy has as well. */
   name: z.string().min(1).max(LIMITS.fileNameBytesMax),
-  /** The size of its files, for the choice of a node with enough space. */
+  /** The total size of the folder's files, so that placement can choose a node with enough free space. */
   bytes: z.number().int().nonnegative().optional(),
   /** Where in the folder the command starts. Absent: in the folder itself. */
   inside: z.string().min(1).optional(),

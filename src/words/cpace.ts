@@ -7,7 +7,7 @@ import { sha512 } from '@noble/hashes/sha2.js'
 import { CodedError, present } from '../base/index.ts'
 
 export const SESSION_BYTES = 16
-/** A random scalar. Its highest bits are not used. */
+/** The size of a random scalar, whose highest bits are not used. */
 export const SCALAR_BYTES = 32
 
 const DSI = 'CPaceRistretto255'
@@ -18,16 +18,16 @@ const HIGHEST_BYTE = 0x0f
 
 type Point = InstanceType<typeof ristretto255.Point>
 
-/** What both sides know before the exchange. */
+/** The inputs that both sides know before the exchange. */
 export interface CpaceInputs {
   readonly password: string
-  /** CI: what the key is for. */
+  /** CI: the channel identifier, which names the purpose of the key. */
   readonly channel: Uint8Array
   /** sid: random, and different for each exchange. */
   readonly session: Uint8Array
 }
 
-/** What a side sends. */
+/** The message that each side sends to the other. */
 export interface CpaceMessage {
   readonly share: Uint8Array
   /** AD: associated data, on which both sides must agree. */

@@ -71,7 +71,7 @@ export class WordExchangeResponder {
     const exchange = this.exchanges.get(name)
     if (exchange === undefined) throw new CodedError('enrol.words_wrong')
     if (isSame(exchange.proof, confirmation.proof)) {
-      // Only the last confirmed exchange is kept, so that their number is limited.
+      // Only the last confirmed exchange is kept, so that `exchanges` cannot grow without limit.
       for (const [other, { isConfirmed }] of this.exchanges)
         if (isConfirmed && other !== name) this.exchanges.delete(other)
       exchange.isConfirmed = true

@@ -8,7 +8,7 @@ declare const checked: unique symbol
 export type Words = string & { readonly [checked]: true }
 
 const COUNT = 3
-/** All words of the list differ in their first four letters, so the rest may be missing. */
+/** All words of the list differ in their first four letters, so a user may abbreviate a word to four letters. */
 const LETTERS_MIN = 4
 const SUGGESTED_MAX = 3
 const SEPARATORS = /[\s\p{Pd}\p{Pi}\p{Pf}"',.;:_`]+/u
