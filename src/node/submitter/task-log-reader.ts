@@ -32,8 +32,9 @@ export async function readTaskLog(
   report: (event: LogEvent) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
-  const { promise: aborted, resolve: abort } = Promise.withResolvers<void>()
-  signal.addEventListener('abort', () => abort(), { once: true })
+  // Each wait has its own promise. A race against one long-lived abort promise would leak a reaction per wait.
+  let wake: (() => void) | undefined
+  signal.addEventListener('abort', () => wake?.(), { once: true })
   const moment = log.end
   let at = await findTailOffset(log, moment, tail)
   if (tellsPosition) await report({ type: 'missing', bytes: 0, position: at })
@@ -44,7 +45,11 @@ export async function readTaskLog(
     const end = follow ? log.end : moment
     if (at < end) at = await readNextLogPart(log, at, end, report)
     else if (isSettled || !follow) return
-    else await Promise.race([nextChange, aborted])
+    else
+      await new Promise<void>((resolve, reject) => {
+        wake = resolve
+        nextChange.then(resolve, reject)
+      })
   }
   throw new CodedError('node.stopping')
 }

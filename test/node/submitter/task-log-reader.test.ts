@@ -1,3 +1,5 @@
+import { setImmediate } from 'node:timers/promises'
+import { queryObjects } from 'node:v8'
 import { expect, test } from 'vitest'
 import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import type { CodedError } from '../../../src/base/index.ts'
@@ -192,4 +194,17 @@ test('a node that stops says so to those who follow', async () => {
     stopping.signal,
   )
   await expect(reading).rejects.toMatchObject({ code: 'node.stopping' } satisfies Partial<CodedError>)
+})
+
+test('with --follow: a thousand changes of the task leave no promises behind', async () => {
+  const task = new Task()
+  const reading = read(await newLog(), { follow: true, tail: undefined }, task)
+  const before = queryObjects(Promise, { format: 'count' })
+  for (let change = 0; change < 1000; change++) {
+    await setImmediate()
+    task.tell()
+  }
+  expect(queryObjects(Promise, { format: 'count' }) - before).toBeLessThan(500)
+  task.end()
+  await reading
 })
