@@ -1,10 +1,13 @@
 /**
  * White space of Unicode, which the old server trims. JavaScript's `trim` differs: it leaves U+0085 and removes U+FEFF.
  */
-const EDGES = /^[\p{White_Space}]+|[\p{White_Space}]+$/gu
+const WHITE_SPACE = /\p{White_Space}/u
 
+/** Scans from both ends, because a pattern such as `\s+$` takes quadratic time on white space inside the text. */
 export function trimUnicodeWhitespace(text: string): string {
-  const [first = 0, last = 0] = [text.charCodeAt(0), text.charCodeAt(text.length - 1)]
-  const isPlain = first > 0x20 && first < 0x80 && last > 0x20 && last < 0x80
-  return isPlain ? text : text.replace(EDGES, '')
+  let start = 0
+  let end = text.length
+  while (start < end && WHITE_SPACE.test(text.charAt(start))) start += 1
+  while (start < end && WHITE_SPACE.test(text.charAt(end - 1))) end -= 1
+  return text.slice(start, end)
 }
