@@ -8,9 +8,8 @@
  * frame that cannot be read costs the rest of its segment, and the reader notices the gap by the offsets of the pieces.
  * After missing output a new segment begins, and its name gives the offset.
  *
- * After a failed write the file may hold anything after its last sound byte, so that part is cut off before the next
- * write. A disk that fails or is full therefore costs only the output that it did not accept, and the log continues
- * after it.
+ * After a failed write the file is truncated to its last valid frame, if the disk still allows that. A failing or full
+ * disk therefore loses only the output that it did not accept, and the log continues in a new segment.
  */
 import { CodedError, LIMITS, present } from '../base/index.ts'
 import type { OutputLog, OutputPiece } from '../task/index.ts'
@@ -240,7 +239,13 @@ export class SegmentedLog implements OutputLog {
       segment = await this.addSegment()
     else if (this.isTorn) await files.truncate(segment.name, segment.bytes)
     this.isTorn = false
-    await files.write(segment.name, segment.bytes, parts)
+    try {
+      await files.write(segment.name, segment.bytes, parts)
+    } catch (thrown) {
+      // A partial write would occupy space that no limit counts, and would be read as output after a restart.
+      await files.truncate(segment.name, segment.bytes).catch(() => undefined)
+      throw thrown
+    }
     segment.bytes += fileBytes
     grown(fileBytes)
     const end = group.reduce((sum, { chunk }) => sum + chunk.length, this.next)

@@ -218,6 +218,8 @@ test('a write that fails half-way leaves nothing that is read as output, even af
   folder.beforeWrite = undefined
   await log.append('stdout', Buffer.from('two '))
   expect(await allOf(log)).toBe('one two ')
+  expect(folder.bytes).toBe(2 * (HEADER_BYTES + 4))
+  expect(await allOf(await (await openOn(disk)).open('a'))).toBe('one two ')
 })
 
 test('bytes that will never arrive are a gap, in the order of the calls', async () => {
