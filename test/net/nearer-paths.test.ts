@@ -10,6 +10,12 @@ import { bytes, hostOf, startPair, stopAll, WAIT } from './support.ts'
 
 afterEach(stopAll)
 
+/**
+ * Every new inbound connection replaces the one in use. So only the lower peer may make the first connection: after a slow
+ * handshake, a dial of the higher peer would replace that connection in the middle of the test.
+ */
+const REPLACE_AT_ONCE = { simultaneousMs: 0, dialGraceMs: 3_600_000 }
+
 const on = (address: string, cidr: string) => [{ address, cidr }] as NetworkInterfaceInfo[]
 const DESK = { eth0: on('192.168.1.10', '192.168.1.10/24'), wg0: on('10.8.0.1', '10.8.0.1/24') }
 
@@ -112,7 +118,7 @@ test.each([
 test.each(['lower', 'higher'])(
   'the %s peer dials again while the connection works: the peers are never without one',
   async (who) => {
-    const { a, b } = await startPair({ settings: { simultaneousMs: 0 } })
+    const { a, b } = await startPair({ settings: REPLACE_AT_ONCE })
     const [dialler, other] = who === 'lower' ? [a, b] : [b, a]
     for (const node of [a, b]) node.events.splice(0)
     const gaps: string[] = []
@@ -141,7 +147,7 @@ test.each(['lower', 'higher'])(
   async (who) => {
     const clock = new TestClock()
     const { a, b } = await startPair({
-      settings: { addressCheckMs: 20, simultaneousMs: 0, gossipHangUpMs: Number.POSITIVE_INFINITY },
+      settings: { ...REPLACE_AT_ONCE, addressCheckMs: 20, gossipHangUpMs: Number.POSITIVE_INFINITY },
       init: { clock },
     })
     const [one, other] = who === 'lower' ? [a, b] : [b, a]
