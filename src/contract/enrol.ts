@@ -2,6 +2,7 @@
  * The messages with which a machine joins the mesh over HTTP. The legacy interface does not have them. `node/identity` checks what the fields prove.
  * Bytes are base64url in JSON and `Uint8Array` in the program.
  */
+
 import { z } from 'zod'
 import {
   type InviteId,
@@ -12,6 +13,7 @@ import {
   peerId,
   type ScopeId,
   scopeId,
+  tryOrUndefined,
 } from '../base/index.ts'
 import { base64urlBytesSchema } from './bytes-text.ts'
 
@@ -20,16 +22,9 @@ const MULTIADDR = /^\/[\x21-\x7e]+$/
 
 /** The schema of an id that `check` accepts. */
 function id<Id extends string>(check: (value: string) => Id, message: string) {
-  const schema = z.custom<Id>((value) => {
-    if (typeof value !== 'string') return false
-    try {
-      check(value)
-      return true
-    } catch {
-      return false
-    }
-  }, message)
-  return schema.meta({ type: 'string', description: message })
+  const isValid = (value: unknown): boolean =>
+    typeof value === 'string' && tryOrUndefined(() => check(value)) !== undefined
+  return z.custom<Id>(isValid, message).meta({ type: 'string', description: message })
 }
 
 export const enrolRequestSchema = z.object({

@@ -26,16 +26,16 @@ export function findInvitesInText(text: string): readonly FoundInvite[] {
   const unbroken = text.replace(MARKS, '')
   return Array.from(unbroken.matchAll(BEGIN), ({ index, 0: begin }) => {
     const tail = unbroken.slice(index + begin.length)
-    const letters = /^[\w-]*/.exec(tail)?.[0] ?? ''
-    const chars = charsOf(letters)
-    return chars === undefined || letters.length < chars
+    const encoded = /^[\w-]*/.exec(tail)?.[0] ?? ''
+    const chars = readEncodedLength(encoded)
+    return chars === undefined || encoded.length < chars
       ? { text: begin + tail, isWhole: false }
-      : { text: begin + letters.slice(0, chars), isWhole: true }
+      : { text: begin + encoded.slice(0, chars), isWhole: true }
   })
 }
 
-function charsOf(letters: string): number | undefined {
-  if (letters.length < LENGTH_CHARS) return undefined
-  const length = Buffer.from(letters.slice(0, LENGTH_CHARS), 'base64url').readUInt16BE(0)
+function readEncodedLength(encoded: string): number | undefined {
+  if (encoded.length < LENGTH_CHARS) return undefined
+  const length = Buffer.from(encoded.slice(0, LENGTH_CHARS), 'base64url').readUInt16BE(0)
   return Math.ceil(((INVITE_LENGTH_BYTES + length + INVITE_CHECKSUM_BYTES) * 4) / 3)
 }

@@ -51,8 +51,10 @@ function orNull(schema: Schema): Schema {
 
 function schemaOf(shape: Shape): Schema {
   switch (shape.kind) {
-    case 'text':
-      return { type: 'string', ...textBounds(shape) }
+    case 'text': {
+      const { kind: _, ...bounds } = shape
+      return { type: 'string', ...bounds }
+    }
     case 'word':
       return { type: 'string', enum: shape.words }
     case 'flag':
@@ -69,14 +71,3 @@ function schemaOf(shape: Shape): Schema {
       return refTo(shape)
   }
 }
-
-const textBounds = ({
-  pattern,
-  maxLength,
-}: {
-  readonly pattern?: string
-  readonly maxLength?: number
-}): Schema => ({
-  ...(pattern !== undefined && { pattern }),
-  ...(maxLength !== undefined && { maxLength }),
-})

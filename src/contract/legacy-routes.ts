@@ -46,11 +46,6 @@ export interface LegacyRoute {
   readonly refusals: Readonly<Record<string, Refusal>>
 }
 
-interface Bodies<Request extends ObjectShape | undefined, Answer extends ObjectShape | undefined> {
-  readonly request: Request
-  readonly answer: Answer
-}
-
 type Facts = Omit<LegacyRoute, 'forbidden' | 'request' | 'answer' | 'method'>
 
 const WHO = {
@@ -65,7 +60,7 @@ function get<const Of extends Facts, const Answer extends ObjectShape>(
   facts: Of,
   answer: Answer,
 ) {
-  return { method: 'GET', ...facts, ...bodies(undefined, answer), forbidden: forbidden(facts, what) } as const
+  return { method: 'GET', ...facts, request: undefined, answer, forbidden: forbidden(facts, what) } as const
 }
 
 function post<
@@ -76,15 +71,11 @@ function post<
   return {
     method: 'POST',
     ...facts,
-    ...bodies(request, answer as Answer),
+    request,
+    answer: answer as Answer,
     forbidden: forbidden(facts, what),
   } as const
 }
-
-const bodies = <Request extends ObjectShape | undefined, Answer extends ObjectShape | undefined>(
-  request: Request,
-  answer: Answer,
-): Bodies<Request, Answer> => ({ request, answer })
 
 const forbidden = ({ group }: Facts, what: string): Refusal => refusal(403, `${WHO[group]} ${what}`)
 

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { userInfo } from 'node:os'
+import { tryOrUndefined } from '../base/index.ts'
 import { isFolder } from './find-program.ts'
 
 /** The environment and the folder that commands of this machine get unless their task says otherwise. */
@@ -50,16 +51,9 @@ function accountVariables(): Readonly<Record<string, string>> {
 
 function languageIn(files: readonly string[]): string | undefined {
   for (const file of files) {
-    const [, language] = /^\s*LANG=["']?([\w.@-]+)/m.exec(textOf(file)) ?? []
+    const text = tryOrUndefined(() => readFileSync(file, 'utf8')) ?? ''
+    const [, language] = /^\s*LANG=["']?([\w.@-]+)/m.exec(text) ?? []
     if (language !== undefined) return language
   }
   return undefined
-}
-
-function textOf(file: string): string {
-  try {
-    return readFileSync(file, 'utf8')
-  } catch {
-    return ''
-  }
 }

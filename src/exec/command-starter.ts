@@ -202,11 +202,8 @@ function startByNode({ path, argv: [name, ...args], env, cwd, fed, terminal }: P
     child.stdin === null
       ? undefined
       : { pipe: child.stdin, isTyped: false, unread: () => 0, close: () => undefined }
-  return { pid: child.pid, output: socketsOf(child), input, exited: endOf(child) }
-}
-
-function socketsOf({ stdout, stderr }: ChildProcess): StartedCommand['output'] {
-  return { stdout: present(stdout, 'its stdout'), stderr: present(stderr, 'its stderr') }
+  const output = { stdout: present(child.stdout, 'its stdout'), stderr: present(child.stderr, 'its stderr') }
+  return { pid: child.pid, output, input, exited: endOf(child) }
 }
 
 function endOf(child: ChildProcess): Promise<CommandExit> {

@@ -1,5 +1,6 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { tryOrUndefined } from '../base/index.ts'
 import { SystemCallError } from '../os/native/index.ts'
 
 /** The search path of the C library when `PATH` is not set. */
@@ -28,19 +29,11 @@ export function describeSearchPath(name: string, path = DEFAULT_SEARCH_PATH, cwd
 }
 
 export function isFile(path: string): boolean {
-  try {
-    return statSync(path, { throwIfNoEntry: false })?.isFile() === true
-  } catch {
-    return false
-  }
+  return tryOrUndefined(() => statSync(path, { throwIfNoEntry: false })?.isFile()) ?? false
 }
 
 export function isFolder(path: string): boolean {
-  try {
-    return statSync(path).isDirectory()
-  } catch {
-    return false
-  }
+  return tryOrUndefined(() => statSync(path).isDirectory()) ?? false
 }
 
 function isExecutable(file: string): boolean {

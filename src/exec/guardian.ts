@@ -46,7 +46,7 @@ export class Guardian {
    */
   private readonly lingering = new Set<GuardedExecution>()
   private readonly started: StartedContainers
-  private looking: NodeJS.Timeout | undefined
+  private pollTimer: NodeJS.Timeout | undefined
   private leaving = false
   /**
    * When the guardian has to kill the node itself, because a function call in it may not outlive its lease (ADR 0014).
@@ -131,7 +131,7 @@ export class Guardian {
       this.journaled(() => journal.add({ executionId, leader: spawned.identity }))
     }, RECORD_AFTER_MS)
     this.executions.set(executionId, execution)
-    this.keepLooking()
+    this.updatePollTimer()
     const isTerminated = await execution.quiet
     if (isTerminated) clearTimeout(record)
     if (isTerminated && isRecorded) this.journaled(() => journal.remove(executionId))
@@ -144,7 +144,7 @@ export class Guardian {
     this.executions.delete(executionId)
     if (!isTerminated) this.remember(execution)
     send(ended)
-    this.keepLooking()
+    this.updatePollTimer()
   }
 
   /**
@@ -168,17 +168,17 @@ export class Guardian {
 
   private guardNode(killAt: BootMs | undefined, label: string): void {
     this.nodeGuard = killAt === undefined ? undefined : { killAt, label }
-    this.keepLooking()
+    this.updatePollTimer()
   }
 
   /** Runs the poll timer only while there is a deadline to enforce. */
-  private keepLooking(): void {
+  private updatePollTimer(): void {
     if (this.executions.size > 0 || this.nodeGuard !== undefined) {
-      this.looking ??= setInterval(() => this.poll(), POLL_MS)
+      this.pollTimer ??= setInterval(() => this.poll(), POLL_MS)
       return
     }
-    clearInterval(this.looking)
-    this.looking = undefined
+    clearInterval(this.pollTimer)
+    this.pollTimer = undefined
   }
 
   private poll(): void {
@@ -191,7 +191,7 @@ export class Guardian {
   private killNode(label: string): void {
     const { node, journal } = this.init
     this.nodeGuard = undefined
-    this.keepLooking()
+    this.updatePollTimer()
     if (node === undefined || !isAlive(node)) return
     this.journaled(() => journal.recordNodeKilled(label))
     sendSignal(node.pid, 'SIGKILL')

@@ -11,9 +11,9 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
-import { CodedError, decode, type ExecutionId, encode, LIMITS } from '../base/index.ts'
+import { CodedError, decode, type ExecutionId, encode, tryOrUndefined } from '../base/index.ts'
 import { bootId, type ProcessIdentity } from '../os/index.ts'
-import { executionIdSchema, pidSchema, startTicksSchema } from './protocol.ts'
+import { executionIdSchema, pidSchema, processIdentitiesSchema, startTicksSchema } from './protocol.ts'
 
 const SUFFIX = '.execution'
 /** Holds the reason why the guardian killed the node, for the next run of the node to report. */
@@ -26,10 +26,7 @@ const recordSchema = z.strictObject({
   pid: pidSchema,
   startTicks: startTicksSchema,
   /** Processes that could not be killed. They may have no process group or marker that links them to the execution. */
-  remaining: z
-    .array(z.strictObject({ pid: pidSchema, startTicks: startTicksSchema }))
-    .max(LIMITS.execProcessesToldMax)
-    .optional(),
+  remaining: processIdentitiesSchema.optional(),
   bootId: z.string(),
 })
 
@@ -98,11 +95,7 @@ export class ExecutionJournal {
 
   private read(path: string): z.output<typeof recordSchema> | undefined {
     const bytes = readFileSync(path)
-    try {
-      return decode(recordSchema, bytes, 'execution record')
-    } catch {
-      return undefined
-    }
+    return tryOrUndefined(() => decode(recordSchema, bytes, 'execution record'))
   }
 
   private path(executionId: ExecutionId): string {

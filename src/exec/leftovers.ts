@@ -30,7 +30,9 @@ export interface LeftoversInit {
   readonly logger: Logger
 }
 
-type Trace = Omit<StartedExecution, 'leader'> & { readonly leader: StartedExecution['leader'] | undefined }
+export type ExecutionTrace = Omit<StartedExecution, 'leader'> & {
+  readonly leader: StartedExecution['leader'] | undefined
+}
 
 /**
  * Kills this node's earlier guardians and everything that they started. Runs at node startup and after a guardian is lost. Each execution
@@ -40,10 +42,10 @@ type Trace = Omit<StartedExecution, 'leader'> & { readonly leader: StartedExecut
  */
 export async function endLeftovers(
   { journal, directory, owner, logger, delegated }: LeftoversInit,
-  traces: readonly Trace[] | undefined,
+  traces: readonly ExecutionTrace[] | undefined,
 ): Promise<Leftover[]> {
   const recorded = journal.load((path) => logger.warn({ path }, 'a damaged record of a command was removed'))
-  const byId = new Map<ExecutionId, Trace>(traces?.map((trace) => [trace.executionId, trace]))
+  const byId = new Map<ExecutionId, ExecutionTrace>(traces?.map((trace) => [trace.executionId, trace]))
   for (const record of recorded) byId.set(record.executionId, record)
   // On a running node, close only the lost executions' gates, because other containers may be meant for the next guardian.
   const lost = Array.from(byId.keys(), (executionId) => containerNameOf(owner, executionId))

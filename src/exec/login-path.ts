@@ -2,11 +2,12 @@
  * Adds the folders of the account's login shell to the `PATH` of commands (ADR 0039). The shell runs once, and again when a profile
  * has changed or a program is missing, so that a task does not pay for it.
  */
+
 import { spawn } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
-import { LIMITS, type Logger } from '../base/index.ts'
+import { LIMITS, type Logger, tryOrUndefined } from '../base/index.ts'
 import { DEFAULT_SEARCH_PATH, isFile } from './find-program.ts'
 
 /** Always added, because shell profiles add these folders only if they exist at login. */
@@ -160,11 +161,7 @@ function takeBeforeSystem(folders: readonly string[]): readonly string[] {
 }
 
 function changeTimeOf(path: string): number | undefined {
-  try {
-    return statSync(path, { throwIfNoEntry: false })?.ctimeMs
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => statSync(path, { throwIfNoEntry: false })?.ctimeMs)
 }
 
 function killGroup(pid: number): void {

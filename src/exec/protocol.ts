@@ -24,6 +24,14 @@ export const pidSchema = z.number().int().min(2)
 /** A process's start time in clock ticks since boot. With the pid, it identifies the process even if pids are reused. */
 export const startTicksSchema = z.number().int().min(0)
 
+export const processIdentitiesSchema = z
+  .array(z.strictObject({ pid: pidSchema, startTicks: startTicksSchema }))
+  .max(LIMITS.execProcessesToldMax)
+
+/** The schema of a message about one execution. */
+const executionMessage = <Kind extends string, Fields extends z.ZodRawShape>(kind: Kind, fields: Fields) =>
+  z.strictObject({ kind: z.literal(kind), executionId: executionIdSchema, ...fields })
+
 const bootMsSchema = z.number().transform((value) => value as BootMs)
 const deadlineSchema = z.strictObject({ termAt: bootMsSchema, killAt: bootMsSchema })
 
@@ -32,9 +40,7 @@ const windowSchema = z.strictObject({
   rows: z.number().int().min(0).max(LIMITS.terminalSideMax),
 })
 
-const runSchema = z.strictObject({
-  kind: z.literal('run'),
-  executionId: executionIdSchema,
+const runSchema = executionMessage('run', {
   argv: z.tuple([z.string()], z.string()),
   cwd: z.string().optional(),
   env: z.record(z.string(), z.string()),
@@ -56,27 +62,18 @@ const runSchema = z.strictObject({
 
 export const commandSchema = z.discriminatedUnion('kind', [
   runSchema,
-  z.strictObject({ kind: z.literal('extend'), executionId: executionIdSchema, deadline: deadlineSchema }),
+  executionMessage('extend', { deadline: deadlineSchema }),
   /**
    * Replaces the deadline and then writes to the command's input, so that the work it starts is covered by the new
    * deadline.
    */
-  z.strictObject({
-    kind: z.literal('feed'),
-    executionId: executionIdSchema,
-    deadline: deadlineSchema,
-    bytes: bytesSchema,
-  }),
+  executionMessage('feed', { deadline: deadlineSchema, bytes: bytesSchema }),
   /** The next piece of a command's standard input, or its end when there are no bytes. */
-  z.strictObject({
-    kind: z.literal('input'),
-    executionId: executionIdSchema,
-    bytes: bytesSchema.optional(),
-  }),
+  executionMessage('input', { bytes: bytesSchema.optional() }),
   /** Keystrokes for the command's terminal, when its stdin is not that terminal. */
-  z.strictObject({ kind: z.literal('keys'), executionId: executionIdSchema, bytes: bytesSchema }),
+  executionMessage('keys', { bytes: bytesSchema }),
   /** Resizes the command's terminal. */
-  z.strictObject({ kind: z.literal('window'), executionId: executionIdSchema, ...windowSchema.shape }),
+  executionMessage('window', windowSchema.shape),
   /** Sets the time at which the guardian kills the node, replacing any earlier setting. Omitting `killAt` cancels it. */
   z.strictObject({
     kind: z.literal('guard-node'),
@@ -84,23 +81,11 @@ export const commandSchema = z.discriminatedUnion('kind', [
     /** The function call that would be overdue. The next run of the node reports it. */
     label: z.string(),
   }),
-  z.strictObject({
-    kind: z.literal('end'),
-    executionId: executionIdSchema,
-    graceMs: z.number().int().min(0),
-  }),
+  executionMessage('end', { graceMs: z.number().int().min(0) }),
   /** Sends INT. `end` with this grace period follows when the command has ended, or after `execInterruptMsMax`. */
-  z.strictObject({
-    kind: z.literal('interrupt'),
-    executionId: executionIdSchema,
-    graceMs: z.number().int().min(0),
-  }),
+  executionMessage('interrupt', { graceMs: z.number().int().min(0) }),
   /** The reader took a piece of output, whose credit (`creditOf`) returns to the window. */
-  z.strictObject({
-    kind: z.literal('acknowledge'),
-    executionId: executionIdSchema,
-    credit: z.number().int().min(1),
-  }),
+  executionMessage('acknowledge', { credit: z.number().int().min(1) }),
   z.strictObject({ kind: z.literal('ping') }),
 ])
 
@@ -113,18 +98,13 @@ export const errorShapeSchema = z.strictObject({
   hint: z.string(),
 })
 
-const endedSchema = z.strictObject({
-  kind: z.literal('ended'),
-  executionId: executionIdSchema,
+const endedSchema = executionMessage('ended', {
   exitCode: z.number().int().optional(),
   signal: z.string().optional(),
   cause: z.enum(['exited', 'killed-on-order', 'deadline', 'spawn-failed']),
   quiet: z.boolean(),
   /** The known processes of the execution. Absent if nothing was started. */
-  processes: z
-    .array(z.strictObject({ pid: pidSchema, startTicks: startTicksSchema }))
-    .max(LIMITS.execProcessesToldMax)
-    .optional(),
+  processes: processIdentitiesSchema.optional(),
   /** The processes that the command left running and that were therefore killed. */
   left: z
     .array(z.strictObject({ pid: pidSchema, command: z.string() }))
@@ -144,24 +124,10 @@ const endedSchema = z.strictObject({
 export const eventSchema = z.discriminatedUnion('kind', [
   /** The first event of a guardian, except for warnings. */
   z.strictObject({ kind: z.literal('ready') }),
-  z.strictObject({
-    kind: z.literal('started'),
-    executionId: executionIdSchema,
-    pid: pidSchema,
-    startTicks: startTicksSchema,
-  }),
-  z.strictObject({
-    kind: z.literal('output'),
-    executionId: executionIdSchema,
-    stream: z.enum(['stdout', 'stderr']),
-    bytes: bytesSchema,
-  }),
+  executionMessage('started', { pid: pidSchema, startTicks: startTicksSchema }),
+  executionMessage('output', { stream: z.enum(['stdout', 'stderr']), bytes: bytesSchema }),
   /** The command has read this many bytes of its standard input in all. */
-  z.strictObject({
-    kind: z.literal('input-read'),
-    executionId: executionIdSchema,
-    bytes: z.number().int().min(1),
-  }),
+  executionMessage('input-read', { bytes: z.number().int().min(1) }),
   /** The last event of an execution. */
   endedSchema,
   /** Goes to the log of the node. */

@@ -100,19 +100,12 @@ function startProgram(command: RunCommand, start: CommandStarter): StartedComman
   let path: string | undefined
   try {
     path = findProgram(argv[0], env.PATH, cwd)
-    if (wrappers === undefined || !hasEngine(env['PATH']))
-      return start({ path, argv, env, cwd, fed, terminal, nice })
+    const program = { argv, env, cwd, fed, terminal, nice }
+    if (wrappers === undefined || !hasEngine(env['PATH'])) return start({ ...program, path })
     const wrapper = join(wrappers, argv[0])
     if (!argv[0].includes('/') && isFile(wrapper)) path = wrapper
-    return start({
-      path,
-      argv,
-      env: { ...env, PATH: `${wrappers}:${env['PATH'] ?? DEFAULT_SEARCH_PATH}` },
-      cwd,
-      fed,
-      terminal,
-      nice,
-    })
+    const PATH = `${wrappers}:${env['PATH'] ?? DEFAULT_SEARCH_PATH}`
+    return start({ ...program, path, env: { ...env, PATH } })
   } catch (thrown) {
     const code = thrown instanceof Error && 'code' in thrown ? thrown.code : undefined
     const isThere = path !== undefined && isFile(resolve(cwd ?? '.', path))

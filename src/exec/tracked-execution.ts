@@ -16,7 +16,7 @@ import type {
   OutputStream,
 } from './execution.ts'
 import type { StartedExecution } from './journal.ts'
-import type { Leftover } from './leftovers.ts'
+import type { ExecutionTrace, Leftover } from './leftovers.ts'
 import { creditOf, type EndedEvent, type GuardianCommand } from './protocol.ts'
 
 export interface TrackedExecutionInit {
@@ -99,10 +99,7 @@ export class TrackedExecution implements FedExecution {
   }
 
   /** The processes of this execution, as far as the node knows them. */
-  get trace(): {
-    readonly executionId: ExecutionId
-    readonly leader: StartedExecution['leader'] | undefined
-  } {
+  get trace(): ExecutionTrace {
     return { executionId: this.executionId, leader: this.leader }
   }
 
@@ -113,17 +110,16 @@ export class TrackedExecution implements FedExecution {
     const [program, ...args] = argv
     try {
       const { deadline, init } = this
-      const command = { executionId, argv: [program, ...args] as [string, ...string[]], cwd, env: { ...env } }
-      const io = {
-        fed: init.fed,
-        ...(input === undefined ? {} : { input: true as const }),
-        ...(terminal === undefined ? {} : { terminal: { ...terminal, streams: [...terminal.streams] } }),
-      }
       init.send({
         kind: 'run',
-        ...command,
+        executionId,
+        argv: [program, ...args],
+        cwd,
+        env: { ...env },
         deadline,
-        ...io,
+        fed: init.fed,
+        ...(input && { input: true as const }),
+        ...(terminal && { terminal: { ...terminal, streams: [...terminal.streams] } }),
         ...(limits && { limits }),
         ...(nice !== undefined && { nice }),
         ...(isIsolated && { isIsolated }),
@@ -142,8 +138,7 @@ export class TrackedExecution implements FedExecution {
     this.start.resolve({ pid: leader.pid })
     const { executionId } = this
     this.init.spec.input?.opened({
-      give: (bytes) =>
-        this.init.send({ kind: 'input', executionId, ...(bytes === undefined ? {} : { bytes }) }),
+      give: (bytes) => this.init.send({ kind: 'input', executionId, ...(bytes && { bytes }) }),
       type: (bytes) => this.init.send({ kind: 'keys', executionId, bytes }),
       resize: ({ columns, rows }) => this.init.send({ kind: 'window', executionId, columns, rows }),
     })
@@ -177,11 +172,11 @@ export class TrackedExecution implements FedExecution {
       cause,
       quiet,
       processes,
-      ...(left === undefined ? {} : { left }),
-      ...(remaining === undefined ? {} : { remaining }),
-      ...(error === undefined ? {} : { error }),
-      ...(shortage === undefined ? {} : { shortage }),
-      ...(usage === undefined ? {} : { usage }),
+      ...(left && { left }),
+      ...(remaining && { remaining }),
+      ...(error && { error }),
+      ...(shortage && { shortage }),
+      ...(usage && { usage }),
       ...(sawContainer && { sawContainer }),
     })
   }

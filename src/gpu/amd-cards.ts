@@ -2,9 +2,10 @@
  * Reads the GPUs of the `amdgpu` driver from sysfs: `/sys/class/drm` for the cards, and the topology of KFD, the driver's compute
  * interface for ROCm. Only `sensorsOf` reads files that wake a sleeping card.
  */
+
 import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { LIMITS } from '../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../base/index.ts'
 
 export const DRM = 'sys/class/drm'
 export const KFD_NODES = 'sys/class/kfd/kfd/topology/nodes'
@@ -13,11 +14,7 @@ export const AMDGPU_IDS_PATHS = ['opt/amdgpu/share/libdrm/amdgpu.ids', 'usr/shar
 
 /** Empty when the file cannot be read. */
 export function readKernelText(...path: readonly string[]): string {
-  try {
-    return readFileSync(join(...path), 'utf8').trim()
-  } catch {
-    return ''
-  }
+  return tryOrUndefined(() => readFileSync(join(...path), 'utf8').trim()) ?? ''
 }
 
 export function readKernelNumber(...path: readonly string[]): number | undefined {

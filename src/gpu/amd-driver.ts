@@ -21,11 +21,12 @@ import {
 import { buildDeviceWithoutFacts, type Device, type DriverSample } from './driver-sample.ts'
 import type { Fact, MissingFact } from './fact.ts'
 
-const NOT_TOLD: MissingFact = { missing: 'unsupported', reason: 'amdgpu does not report it' }
+const NOT_REPORTED: MissingFact = { missing: 'unsupported', reason: 'amdgpu does not report it' }
 /** Reading a sensor keeps a card awake for seconds. So an idle card that may sleep is read only this often. */
 const IDLE_SENSORS_EVERY_MS = 30_000
 
-const factOf = <Value>(value: Value | undefined): Fact<Value> => (value === undefined ? NOT_TOLD : { value })
+const factOf = <Value>(value: Value | undefined): Fact<Value> =>
+  value === undefined ? NOT_REPORTED : { value }
 const thousandth = (value: number | undefined): number | undefined => value && Math.round(value / 1000)
 
 export class AmdDriver {
@@ -60,7 +61,13 @@ export class AmdDriver {
       .slice(0, LIMITS.gpuDevicesMax)
       .map((device, index) => ({ ...device, index }))
     if (devices.length === 0) return { state: 'absent', reason: 'amdgpu drives no GPU' }
-    return { state: 'ready', driverVersion: NOT_TOLD, nvmlVersion: NOT_TOLD, cudaVersion: NOT_TOLD, devices }
+    return {
+      state: 'ready',
+      driverVersion: NOT_REPORTED,
+      nvmlVersion: NOT_REPORTED,
+      cudaVersion: NOT_REPORTED,
+      devices,
+    }
   }
 
   private deviceOf(card: AmdCard, isForProof: boolean): Device {
@@ -73,7 +80,7 @@ export class AmdDriver {
     const { busyPercent, memoryBusyPercent = 0, milliCelsius, microwatts } = this.sensors.get(address) ?? {}
     const computedBytes = [...computing.values()].reduce((sum, bytes) => sum + bytes, 0)
     const device: Device = {
-      ...buildDeviceWithoutFacts(0, NOT_TOLD),
+      ...buildDeviceWithoutFacts(0, NOT_REPORTED),
       uuid: { value: uuid },
       name: { value: name.slice(0, LIMITS.gpuTextCharsMax) },
       pci: { value: { address, id: pciId } },
@@ -120,7 +127,7 @@ export class AmdDriver {
     const drawing = clients.filter(({ pid, hasDrawn }) => hasDrawn || !computing.has(pid))
     const isListed = kfd !== undefined && existsSync(join(this.root, KFD_PROCESSES))
     return {
-      processes: isListed ? listOf([...computing.keys()]) : NOT_TOLD,
+      processes: isListed ? listOf([...computing.keys()]) : NOT_REPORTED,
       graphics: listOf([...new Set(drawing.map(({ pid }) => pid))]),
     }
   }
@@ -157,7 +164,7 @@ function memoryOf(
   const pool = isIntegrated
     ? (kfd?.poolBytes ?? Math.max(vram, bytes('gtt_total') ?? 0))
     : vram || (kfd?.poolBytes ?? 0)
-  if (pool === 0) return NOT_TOLD
+  if (pool === 0) return NOT_REPORTED
   if (!isIntegrated || Math.abs(pool - vram) < vram / 16)
     return { value: { totalBytes: pool, usedBytes: bytes('vram_used') ?? computedBytes } }
   const machine = parseKernelFields(readKernelText(root, 'proc/meminfo'))

@@ -2,8 +2,10 @@
  * The processes on AMD GPUs. KFD lists the ROCm compute processes of all accounts. Other processes are found by their open files
  * (`Documentation/gpu/drm-usage-stats.rst` of Linux), which only their own account and root can read.
  */
+
 import { readlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { tryOrUndefined } from '../base/index.ts'
 import { listMatchingEntries, parseKernelFields, readKernelNumber, readKernelText } from './amd-cards.ts'
 
 export const KFD_PROCESSES = 'sys/class/kfd/kfd/proc'
@@ -35,18 +37,10 @@ interface OpenDevice {
 export function listOpenDrmDevices(root: string): readonly OpenDevice[] {
   return listMatchingEntries(join(root, 'proc'), NUMBER).flatMap((pid) =>
     listMatchingEntries(join(root, 'proc', pid, 'fd'), NUMBER).flatMap((descriptor) => {
-      const target = targetOf(join(root, 'proc', pid, 'fd', descriptor))
+      const target = tryOrUndefined(() => readlinkSync(join(root, 'proc', pid, 'fd', descriptor))) ?? ''
       return /^\/dev\/dri\/(card|renderD)\d+$/.test(target) ? { pid, descriptor, target } : []
     }),
   )
-}
-
-function targetOf(link: string): string {
-  try {
-    return readlinkSync(link)
-  } catch {
-    return ''
-  }
 }
 
 export interface DrmClient {

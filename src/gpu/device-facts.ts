@@ -248,17 +248,20 @@ function slowdownsOf(library: NvmlLibrary, device: DeviceHandle): Fact<(typeof S
     : reasons
 }
 
+const countByErrorKind = (count: (kind: number) => Fact<number>): Fact<ErrorCounts> =>
+  combineFacts(
+    count(ERROR.corrected),
+    () => count(ERROR.uncorrected),
+    (corrected, uncorrected) => ({ corrected, uncorrected }),
+  )
+
 function errorsOf(library: NvmlLibrary, device: DeviceHandle, since: number): Fact<ErrorCounts> {
   const count = (kind: number): Fact<number> => {
     const errors = new BigUint64Array(1)
     const args = [device, kind, since, errors]
     return queryNvml(library, 'nvmlDeviceGetTotalEccErrors', args, () => Number(errors[0]))
   }
-  return combineFacts(
-    count(ERROR.corrected),
-    () => count(ERROR.uncorrected),
-    (corrected, uncorrected) => ({ corrected, uncorrected }),
-  )
+  return countByErrorKind(count)
 }
 
 /** Counts retired pages by cause: several correctable errors, or one that could not be corrected. */
@@ -273,11 +276,7 @@ function retiredPagesOf(
     if (code === NVML_SUCCESS || code === NVML_ERROR.insufficientSize) return { value: pages[0] ?? 0 }
     return toMissingFact(library, 'nvmlDeviceGetRetiredPages', code)
   }
-  const counts = combineFacts(
-    count(ERROR.corrected),
-    () => count(ERROR.uncorrected),
-    (corrected, uncorrected) => ({ corrected, uncorrected }),
-  )
+  const counts = countByErrorKind(count)
   const pending = (): Fact<number> =>
     queryNvmlNumber(library, 'nvmlDeviceGetRetiredPagesPendingStatus', device)
   return combineFacts(counts, pending, (pages, isPending) => ({ ...pages, isPending: isPending !== 0 }))

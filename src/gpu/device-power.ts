@@ -4,8 +4,11 @@
  * battery. These files of the kernel can be read without waking a device
  * (`Documentation/ABI/testing/sysfs-devices-power`).
  */
-import { readdirSync, readFileSync } from 'node:fs'
+
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { tryOrUndefined } from '../base/index.ts'
+import { readKernelText } from './amd-cards.ts'
 
 /** `always-on`: at least one GPU never sleeps, so asking the driver costs no power. */
 export type DevicePower = 'always-on' | 'awake' | 'asleep'
@@ -13,7 +16,7 @@ export type DevicePower = 'always-on' | 'awake' | 'asleep'
 /** @param root prefix for `/proc` and `/sys`, which tests replace. */
 export function devicePower(root = '/'): DevicePower {
   const states = addresses(root).map((address) => {
-    const file = (name: string): string => read(join(root, 'sys/bus/pci/devices', address, 'power', name))
+    const file = (name: string): string => readKernelText(root, 'sys/bus/pci/devices', address, 'power', name)
     if (file('control') !== 'auto') return 'always-on'
     // Ubuntu sets `auto` for every NVIDIA GPU, also for those that the driver never switches off.
     const status = file('runtime_status')
@@ -24,20 +27,8 @@ export function devicePower(root = '/'): DevicePower {
 }
 
 const hasRuntimeD3 = (root: string, address: string): boolean =>
-  /^Runtime D3 status:\s+Enabled/m.test(read(join(root, 'proc/driver/nvidia/gpus', address, 'power')))
+  /^Runtime D3 status:\s+Enabled/m.test(readKernelText(root, 'proc/driver/nvidia/gpus', address, 'power'))
 
 function addresses(root: string): readonly string[] {
-  try {
-    return readdirSync(join(root, 'proc/driver/nvidia/gpus'))
-  } catch {
-    return []
-  }
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, 'utf8').trim()
-  } catch {
-    return ''
-  }
+  return tryOrUndefined(() => readdirSync(join(root, 'proc/driver/nvidia/gpus'))) ?? []
 }

@@ -19,7 +19,7 @@ import { ProbeProcess, type ProbeSource } from './probe-process.ts'
 const DEFAULT_LIBRARY = 'libnvidia-ml.so.1'
 const KERNEL_FOLDER = '/proc/driver/nvidia'
 /** Under WSL the driver is that of Windows, and only this device is visible. */
-const WSL_DOOR = '/dev/dxg'
+const WSL_DEVICE = '/dev/dxg'
 /** A driver that cannot be used stays so until an installation or a reboot, so it is rarely asked again. */
 const UNUSABLE_RETRY_MS = 30_000
 
@@ -140,7 +140,7 @@ export class DriverClient extends ProbeClient {
     super(init, {
       source: { library: library ?? DEFAULT_LIBRARY, kernelFolder: KERNEL_FOLDER },
       isLoaded: () =>
-        library !== undefined || existsSync(join(KERNEL_FOLDER, 'version')) || existsSync(WSL_DOOR),
+        library !== undefined || existsSync(join(KERNEL_FOLDER, 'version')) || existsSync(WSL_DEVICE),
       power: () => devicePower(),
     })
   }

@@ -7,9 +7,10 @@
  * At the end of an execution the node polls every few milliseconds to see which processes use the devices. So processes are read at each
  * poll, constant facts once after opening, and changing facts at intervals.
  */
+
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { LIMITS } from '../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../base/index.ts'
 import {
   DYNAMIC_DEVICE_FACTS,
   type FactResults,
@@ -42,16 +43,16 @@ export interface NvmlSource {
 }
 
 /** How long the changing facts of a device are reused. */
-const CONDITION_KEPT_MS = 1000
+const DYNAMIC_FACTS_KEPT_MS = 1000
 /** Shortest and longest time between two attempts to find a lost device by opening the library again. */
 const REOPEN_MS = 5000
 const REOPEN_MS_MAX = 60_000
 
 interface Known {
-  readonly nature: FactResults<typeof STATIC_DEVICE_FACTS> & Pick<Device, 'nvlinks' | 'paths'>
+  readonly staticFacts: FactResults<typeof STATIC_DEVICE_FACTS> & Pick<Device, 'nvlinks' | 'paths'>
   /** Whether the device reports critical errors. */
   readonly xids: Device['xids']
-  condition: FactResults<typeof DYNAMIC_DEVICE_FACTS> & Pick<Device, 'tensorActive'>
+  dynamicFacts: FactResults<typeof DYNAMIC_DEVICE_FACTS> & Pick<Device, 'tensorActive'>
   readAt: number
 }
 
@@ -86,9 +87,9 @@ export class NvmlDriver {
     if ('state' in opened) return opened
     this.opened = opened
     const found = scanThrough(opened, this.now())
-    const sample = this.isOfLinux() ? found : withoutAccounts(opened.library, found)
+    const sample = this.isOfLinux() ? found : markProcessesUnsupported(opened.library, found)
     if (sample.state !== 'ready') this.close()
-    else if (sample.devices.some(isTroubled)) this.openAgain()
+    else if (sample.devices.some(isFaulty)) this.openAgain()
     else this.reopenMs = 0
     return sample
   }
@@ -124,11 +125,7 @@ export class NvmlDriver {
   }
 
   private listing(): string {
-    try {
-      return readdirSync(join(this.source.kernelFolder, 'gpus')).join()
-    } catch {
-      return ''
-    }
+    return tryOrUndefined(() => readdirSync(join(this.source.kernelFolder, 'gpus')).join()) ?? ''
   }
 }
 
@@ -161,7 +158,7 @@ function scanThrough(opened: Opened, now: number): DriverSample {
  * Under WSL2 the process query returns "unknown error" for every device, instead of "not supported". If only one of several devices
  * returns it, that device has a real problem.
  */
-function withoutAccounts(library: NvmlLibrary, sample: DriverSample): DriverSample {
+function markProcessesUnsupported(library: NvmlLibrary, sample: DriverSample): DriverSample {
   if (sample.state !== 'ready') return sample
   const reason = formatNvmlError(library, 'nvmlDeviceGetComputeRunningProcesses', NVML_ERROR.unknown)
   const isUnknown = ({ processes }: Device): boolean => 'missing' in processes && processes.reason === reason
@@ -196,21 +193,21 @@ function inspect(
     const others = all.flatMap((other) =>
       'value' in other && other.value.index > index ? [other.value] : [],
     )
-    const nature = {
+    const staticFacts = {
       ...queryDeviceFacts(STATIC_DEVICE_FACTS, library, handle),
       nvlinks: nvlinksOf(library, handle),
       paths: queryPciPaths(library, handle, others),
     }
     known = {
-      nature,
+      staticFacts,
       xids: events.listenTo(handle),
-      condition: conditionOf(opened, handle),
+      dynamicFacts: readDynamicFacts(opened, handle),
       readAt: now,
     }
     opened.known.set(handle, known)
   }
-  if (now - known.readAt >= CONDITION_KEPT_MS) {
-    known.condition = conditionOf(opened, handle)
+  if (now - known.readAt >= DYNAMIC_FACTS_KEPT_MS) {
+    known.dynamicFacts = readDynamicFacts(opened, handle)
     known.readAt = now
   }
   return {
@@ -220,12 +217,12 @@ function inspect(
     graphics: processesOf(library, 'nvmlDeviceGetGraphicsRunningProcesses', handle),
     mig: migOf(library, handle),
     xids: known.xids,
-    ...known.nature,
-    ...known.condition,
+    ...known.staticFacts,
+    ...known.dynamicFacts,
   }
 }
 
-const conditionOf = ({ library, gpm }: Opened, handle: DeviceHandle): Known['condition'] => ({
+const readDynamicFacts = ({ library, gpm }: Opened, handle: DeviceHandle): Known['dynamicFacts'] => ({
   ...queryDeviceFacts(DYNAMIC_DEVICE_FACTS, library, handle),
   tensorActive: gpm.tensorActive(handle),
 })
@@ -265,5 +262,5 @@ const isSame = (one: Fact<string>, other: Fact<string>): boolean =>
   'value' in one && 'value' in other && one.value === other.value
 
 /** Whether a fact is missing that the device should report. */
-const isTroubled = ({ uuid, processes }: Device): boolean =>
+const isFaulty = ({ uuid, processes }: Device): boolean =>
   [uuid, processes].some((fact) => 'missing' in fact && fact.missing !== 'unsupported')

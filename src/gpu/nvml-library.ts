@@ -6,7 +6,9 @@
  * Older drivers lack some functions. Calling a missing function returns `functionNotFound`, as the library itself does
  * for functions that it does not support, so callers need not distinguish the two.
  */
+
 import koffi, { type LibraryHandle } from 'koffi'
+import { tryOrUndefined } from '../base/index.ts'
 import { NVML_ERROR } from './nvml-codes.ts'
 
 /** Functions with a version suffix and the same arguments in each version, newest first. All others have no suffix. */
@@ -92,9 +94,5 @@ function bind<Call>(
   result: string,
   args: readonly string[],
 ): Call | undefined {
-  try {
-    return library.func(name, result, [...args]) as Call
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => library.func(name, result, [...args]) as Call)
 }

@@ -17,7 +17,7 @@ export class ProbeProcess {
   readonly ended: Promise<void>
   private readonly child: ChildProcess
   private answer: ((sample: DriverSample) => void) | undefined
-  private lastWords = ''
+  private stderrTail = ''
   private wasKilled = false
 
   constructor(source: ProbeSource, logger: Logger) {
@@ -28,13 +28,13 @@ export class ProbeProcess {
       serialization: 'json',
     })
     this.child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      this.lastWords = `${this.lastWords}${text}`.slice(-LIMITS.gpuTextCharsMax)
+      this.stderrTail = `${this.stderrTail}${text}`.slice(-LIMITS.gpuTextCharsMax)
     })
     this.child.on('message', (message) => this.answer?.(received(message)))
     this.ended = new Promise((resolve) => {
       const end = (how: string): void => {
         this.answer?.({ state: 'silent', reason: `the probe ${how}` })
-        if (!this.wasKilled) logger.warn({ how, text: this.lastWords }, 'the GPU probe failed')
+        if (!this.wasKilled) logger.warn({ how, text: this.stderrTail }, 'the GPU probe failed')
         resolve()
       }
       this.child.on('error', (error) => end(`cannot be started: ${error.message.slice(0, 200)}`))
@@ -51,7 +51,7 @@ export class ProbeProcess {
       answerMsMax,
     )
     // A failure means that the process has ended, which `close` reports.
-    this.child.send(isForProof ? 'proof' : 'look', () => undefined)
+    this.child.send(isForProof ? 'proof' : 'poll', () => undefined)
     const sample = await promise
     clearTimeout(overdue)
     this.answer = undefined

@@ -122,13 +122,8 @@ async function ofMac({ run }: SystemGpusInit): Promise<readonly SystemGpu[]> {
 
 const cut = (text: string): string => text.slice(0, LIMITS.gpuNameCharsMax)
 
-const numberOf = (text: string | undefined): number | undefined =>
-  text !== undefined && /^\d+$/.test(text) ? Number(text) : undefined
-
-function inMib(bytes: string | undefined): number | undefined {
-  const number = numberOf(bytes)
-  return number === undefined ? undefined : Math.floor(number / MiB)
-}
+const inMib = (bytes = ''): number | undefined =>
+  /^\d+$/.test(bytes) ? Math.floor(Number(bytes) / MiB) : undefined
 
 const list = (folder: string): Promise<readonly string[]> => readdir(folder).catch(() => [])
 

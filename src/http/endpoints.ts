@@ -1,4 +1,5 @@
 /** All routes of a façade, with their handlers. */
+
 import type { Clock, Logger, UnixMs } from '../base/index.ts'
 import { LEGACY_ROUTES, openApiDocument, ROUTES } from '../contract/index.ts'
 import { auditedHandlers, type HttpAudit } from './audited-handlers.ts'
@@ -12,6 +13,7 @@ import type { LegacyMesh } from './legacy-mesh.ts'
 import { mailHandlers } from './mail-handlers.ts'
 import { type MetricsParts, metricsEndpoints } from './metrics-endpoints.ts'
 import { type RegistryOptions, registryHandlers } from './registry-handlers.ts'
+import type { TlsFiles } from './tls.ts'
 import { type WordsHandler, wordsEndpoints } from './words-endpoints.ts'
 
 /** Settings of the legacy API. */
@@ -31,19 +33,21 @@ export interface LegacyParts extends Credentials {
   readonly audit?: HttpAudit
 }
 
-export function buildFacadeEndpoints(parts: {
+export interface EndpointParts {
   readonly enrol: EnrolHandler
   /** When absent, machines cannot join with a three-word code. */
   readonly words?: WordsHandler | undefined
-  /** When absent, the legacy API is disabled. */
+  /** When absent, the legacy routes are disabled, and their paths are treated as unknown. */
   readonly legacy?: LegacyParts | undefined
   /** When absent, there are no routes for Prometheus. */
   readonly metrics?: MetricsParts | undefined
   /** When absent, the façade serves plain HTTP. */
-  readonly tls?: object | undefined
+  readonly tls?: TlsFiles | undefined
   readonly clock: Clock
   readonly logger: Logger
-}): readonly Endpoint[] {
+}
+
+export function buildFacadeEndpoints(parts: EndpointParts): readonly Endpoint[] {
   const { words, legacy, metrics, tls, clock, logger } = parts
   const scheme = tls === undefined ? 'http' : 'https'
   const ofMetrics = metrics === undefined ? [] : metricsEndpoints({ ...metrics, scheme, clock, logger })

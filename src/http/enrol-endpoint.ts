@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { type Clock, CodedError, LIMITS, type Logger } from '../base/index.ts'
+import { type Clock, isErrorWithCode, LIMITS, type Logger } from '../base/index.ts'
 import { type EnrolAnswer, type EnrolRequest, ROUTES } from '../contract/index.ts'
 import type { Endpoint } from './endpoint.ts'
 import { buildJoinErrorReply, buildRateLimitedReply, readJoinRequestBody } from './joining-route.ts'
@@ -50,8 +50,7 @@ export function enrolEndpoint(parts: {
       try {
         return jsonReply(z.encode(route.answer, await withHandlerTimeout(enrol(body, remoteAddress))))
       } catch (cause) {
-        const wrongProof = cause instanceof CodedError && cause.code === 'enrol.wrong_proof'
-        if (wrongProof) wrongProofs.track(inviteId, client)
+        if (isErrorWithCode(cause, 'enrol.wrong_proof')) wrongProofs.track(inviteId, client)
         throw cause
       }
     },

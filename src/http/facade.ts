@@ -1,23 +1,19 @@
 import { once } from 'node:events'
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
-import { assert, type Clock, CodedError, LIMITS, type Logger } from '../base/index.ts'
+import { assert, CodedError, LIMITS } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
 import type { RouteName } from '../contract/index.ts'
 import { refusePortShadowing } from '../os/index.ts'
 import { Authentication, isProtected } from './authentication.ts'
 import { ByteBudget } from './byte-budget.ts'
 import { Connections } from './connections.ts'
-import { buildFacadeEndpoints, type LegacyParts } from './endpoints.ts'
-import type { EnrolHandler } from './enrol-endpoint.ts'
+import { buildFacadeEndpoints, type EndpointParts } from './endpoints.ts'
 import { listenError } from './listen-error.ts'
 import { urlsOf } from './listen-urls.ts'
 import { Listener, type ListenerParts } from './listener.ts'
-import type { MetricsParts } from './metrics-endpoints.ts'
 import { type Rate, RateLimit } from './rate-limit.ts'
 import { createServer } from './server.ts'
-import type { TlsFiles } from './tls.ts'
-import type { WordsHandler } from './words-endpoints.ts'
 
 export interface Facade {
   /**
@@ -41,18 +37,9 @@ interface Where {
   readonly isLegacyOptional?: boolean
 }
 
-export interface FacadeParts {
-  readonly enrol: EnrolHandler
-  /** When absent, machines cannot join with a three-word code. */
-  readonly words?: WordsHandler | undefined
-  /** When absent, the legacy routes are disabled, and their paths are treated as unknown. */
-  readonly legacy?: LegacyParts | undefined
-  /** When absent, there are no routes for Prometheus. */
-  readonly metrics?: MetricsParts | undefined
+export interface FacadeParts extends EndpointParts {
   /** The rate limit per client. When absent, there is none. */
   readonly rate?: Rate | undefined
-  /** When absent, the façade serves plain HTTP. */
-  readonly tls?: TlsFiles | undefined
   /** Whether the caller is the node's own account. If set and no credential is configured, only such callers may use the legacy routes. */
   readonly isOwnAccount?: ((socket: Socket) => Promise<boolean>) | undefined
   /** Whether the caller may be a guest's task. Such a caller is refused unless it has credentials. */
@@ -63,8 +50,6 @@ export interface FacadeParts {
   readonly onRequest?: (route: RouteName, address: string) => void
   /** The addresses at which other machines could reach this one, the best first. When absent, only loopback has URLs. */
   readonly ownAddresses?: () => readonly string[]
-  readonly clock: Clock
-  readonly logger: Logger
 }
 
 /** Creates the HTTP server of a node. It starts nothing before `listen`. */

@@ -10,9 +10,9 @@ import { Refused } from './reply.ts'
 import { readBody } from './request-body.ts'
 
 /** The client has disconnected, so no answer is sent. */
-class ClientGone extends Error {}
+export class ClientGone extends Error {}
 
-interface CallParts {
+export interface HttpCallParts {
   readonly budget: ByteBudget
   readonly connections: Connections
   readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
@@ -22,12 +22,17 @@ export class HttpCall implements EndpointRequest {
   caller: Caller = CALLERS.nobody
   private readonly request: IncomingMessage
   private readonly response: ServerResponse
-  private readonly parts: CallParts
+  private readonly parts: HttpCallParts
   /** The client waits for `100 Continue` before it sends its body. */
   private isBodyHeldBack: boolean
   private heldBytes = 0
 
-  constructor(request: IncomingMessage, response: ServerResponse, parts: CallParts, isBodyHeldBack: boolean) {
+  constructor(
+    request: IncomingMessage,
+    response: ServerResponse,
+    parts: HttpCallParts,
+    isBodyHeldBack: boolean,
+  ) {
     this.request = request
     this.response = response
     this.parts = parts
@@ -67,7 +72,7 @@ export class HttpCall implements EndpointRequest {
     this.isBodyHeldBack = false
     const body = await readBody(this.request, bytesMax, this.parts.budget)
     if (body === 'gone') throw new ClientGone()
-    if (body === 'no-room') throw new Refused(REFUSALS.notNow)
+    if (body === 'over-budget') throw new Refused(REFUSALS.notNow)
     if (body === 'too-long') return body
     this.heldBytes += body.length
     this.parts.connections.busy(this.request.socket)
@@ -84,9 +89,5 @@ export class HttpCall implements EndpointRequest {
     this.parts.budget.giveBack(this.heldBytes)
     this.parts.connections.idle(this.request.socket)
     return this.isBodyHeldBack
-  }
-
-  static isGone(thrown: unknown): boolean {
-    return thrown instanceof ClientGone
   }
 }

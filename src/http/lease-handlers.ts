@@ -4,7 +4,7 @@ import { ROUTE_REFUSALS } from '../contract/index.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { ExecLease, LegacyMesh } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
-import { trimUnicodeWhitespace } from './trimmed.ts'
+import { requireText } from './trimmed.ts'
 
 type Names = 'grant' | 'renew' | 'release' | 'leases' | 'revoke' | 'quarantine' | 'maintenance'
 
@@ -15,36 +15,30 @@ export function leaseHandlers(mesh: LegacyMesh, clock: Clock): Pick<LegacyHandle
   return {
     grant: async (request) => {
       const { scopeKeyBlank, scopeKeyLong, claimerBlank } = ROUTE_REFUSALS.grant
-      const scopeKey = filled(request.scope_key, scopeKeyBlank)
+      const scopeKey = requireText(request.scope_key, scopeKeyBlank)
       if (Buffer.byteLength(scopeKey) > LIMITS.scopeKeyBytesMax) throw new Refused(scopeKeyLong)
-      return rowOf(await mesh.grant(scopeKey, filled(request.claimer_node_id, claimerBlank)))
+      return rowOf(await mesh.grant(scopeKey, requireText(request.claimer_node_id, claimerBlank)))
     },
     renew: async (request) => {
       const { leaseBlank, claimerBlank } = ROUTE_REFUSALS.renew
-      const leaseId = filled(request.lease_id, leaseBlank)
-      await mesh.renew(leaseId, filled(request.claimer_node_id, claimerBlank))
+      const leaseId = requireText(request.lease_id, leaseBlank)
+      await mesh.renew(leaseId, requireText(request.claimer_node_id, claimerBlank))
     },
     release: async (request) => {
       const { leaseBlank, claimerBlank } = ROUTE_REFUSALS.release
-      const leaseId = filled(request.lease_id, leaseBlank)
-      await mesh.release(leaseId, filled(request.claimer_node_id, claimerBlank))
+      const leaseId = requireText(request.lease_id, leaseBlank)
+      await mesh.release(leaseId, requireText(request.claimer_node_id, claimerBlank))
     },
     leases: async () => ({ leases: (await mesh.leases()).map(rowOf) }),
-    revoke: async ({ lease_id }) => mesh.revoke(filled(lease_id, ROUTE_REFUSALS.revoke.leaseBlank)),
+    revoke: async ({ lease_id }) => mesh.revoke(requireText(lease_id, ROUTE_REFUSALS.revoke.leaseBlank)),
     quarantine: async ({ node_id, quarantined }) =>
-      mesh.quarantine(filled(node_id, ROUTE_REFUSALS.order.nodeBlank), quarantined),
+      mesh.quarantine(requireText(node_id, ROUTE_REFUSALS.order.nodeBlank), quarantined),
     maintenance: async ({ node_id, maintenance: on, maintenance_until_unix_ms, maintenance_for_ms }) => {
-      const nodeId = filled(node_id, ROUTE_REFUSALS.order.nodeBlank)
+      const nodeId = requireText(node_id, ROUTE_REFUSALS.order.nodeBlank)
       const until = on ? endOf(clock.wall(), maintenance_until_unix_ms, maintenance_for_ms) : undefined
       await mesh.maintenance(nodeId, on, until)
     },
   }
-}
-
-function filled(given: string, blank: ConstructorParameters<typeof Refused>[0]): string {
-  const text = trimUnicodeWhitespace(given)
-  if (text === '') throw new Refused(blank)
-  return text
 }
 
 /** An end time in the past is treated as not given. */

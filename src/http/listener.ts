@@ -6,29 +6,24 @@
  * This uses `node:http` without a framework: two dozen exact paths need no router, and frameworks make these checks in
  * another order (ADR 0023). Each lease grant over HTTP passes here, so its speed matters.
  */
+
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Socket } from 'node:net'
 import type { CodedError, Logger } from '../base/index.ts'
 import { LEGACY_FEATURES_HEADER, REFUSALS, type RouteName } from '../contract/index.ts'
 import type { Authentication } from './authentication.ts'
-import type { ByteBudget } from './byte-budget.ts'
-import type { Connections } from './connections.ts'
 import type { Endpoint } from './endpoint.ts'
-import { HttpCall } from './http-call.ts'
+import { ClientGone, HttpCall, type HttpCallParts } from './http-call.ts'
 import { buildLegacyErrorReply } from './legacy-endpoint.ts'
 import type { RateLimit } from './rate-limit.ts'
 import { Refused, type Reply, refusalReply } from './reply.ts'
 
-export interface ListenerParts {
+export interface ListenerParts extends HttpCallParts {
   readonly endpoints: readonly Endpoint[]
   /** `undefined` when no route needs credentials. */
   readonly authentication: Authentication | undefined
   /** `undefined` when there is no rate limit. */
   readonly rateLimit: RateLimit | undefined
-  readonly budget: ByteBudget
-  readonly connections: Connections
-  readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
   /** Returns an error if this machine does not serve the route. */
   readonly refusal: (route: RouteName) => CodedError | undefined
   readonly onRequest?: ((route: RouteName, address: string) => void) | undefined
@@ -65,7 +60,7 @@ export class Listener {
     const isLast = call.end() || this.isClosing
     if (reply === undefined) return
     const id = requestId(request)
-    send(response, this.withinSpace(reply, response), id, isLast)
+    send(response, this.chargeToBudget(reply, response), id, isLast)
     // Logs the path of the route, because the path of the request may contain anything.
     const { status } = reply
     this.parts.logger.debug({ requestId: id, path: endpoint?.path ?? 'unknown', status }, 'http request')
@@ -95,14 +90,14 @@ export class Listener {
       if (!endpoint.open) this.parts.onRequest?.(route, call.remoteAddress)
       return await endpoint.answer(call)
     } catch (thrown) {
-      if (HttpCall.isGone(thrown)) return undefined
+      if (thrown instanceof ClientGone) return undefined
       if (thrown instanceof Refused) return thrown.reply
       return endpoint?.failure(thrown) ?? buildLegacyErrorReply(thrown, {}, logger)
     }
   }
 
   /** Charges a large response to the memory budget until the client has read it. */
-  private withinSpace(reply: Reply, response: ServerResponse): Reply {
+  private chargeToBudget(reply: Reply, response: ServerResponse): Reply {
     const chars = reply.body?.length ?? 0
     // After `close`, nothing would give the budget back.
     if (chars < LARGE_ANSWER_CHARS || response.closed) return reply

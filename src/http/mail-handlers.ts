@@ -1,10 +1,11 @@
 /** Handlers for messages between agents. */
-import { ROUTE_REFUSALS } from '../contract/index.ts'
+
+import { type Refusal, ROUTE_REFUSALS } from '../contract/index.ts'
 import { checkAttestation } from './attestation.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { LegacyMesh, StoredMessage } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
-import { trimUnicodeWhitespace } from './trimmed.ts'
+import { requireText, trimUnicodeWhitespace } from './trimmed.ts'
 
 const PAGE_DEFAULT = 64
 const PAGE_MAX = 256
@@ -65,18 +66,14 @@ export function mailHandlers(
     },
     ack: async ({ receiver_agent_id: receiver, message_id: id }) => mesh.acknowledge(receiver, id),
     claimRenew: async ({ receiver_agent_id: receiver, message_id: id, claimer_node_id }) => {
-      const claimer = trimUnicodeWhitespace(claimer_node_id)
-      if (claimer === '') throw new Refused(ROUTE_REFUSALS.claimRenew.claimerBlank)
+      const claimer = requireText(claimer_node_id, ROUTE_REFUSALS.claimRenew.claimerBlank)
       await mesh.renewClaim(receiver, id, claimer)
     },
   }
 }
 
-type Sentence = ConstructorParameters<typeof Refused>[0]
-
-function agentId(given: string, blank: Sentence, noDigits: Sentence): string {
-  const id = trimUnicodeWhitespace(given)
-  if (id === '') throw new Refused(blank)
+function agentId(given: string, blank: Refusal, noDigits: Refusal): string {
+  const id = requireText(given, blank)
   if (!/^[0-9]+$/.test(id)) throw new Refused(noDigits)
   return id
 }

@@ -7,8 +7,8 @@ import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
 import type { ByteBudget } from './byte-budget.ts'
 
-/** `too-long`: exceeds the route's limit; `no-room`: the shared memory budget is exhausted; `gone`: the client has disconnected. */
-type Unread = 'too-long' | 'no-room' | 'gone'
+/** `too-long`: exceeds the route's limit; `over-budget`: the shared memory budget is exhausted; `gone`: the client has disconnected. */
+type Unread = 'too-long' | 'over-budget' | 'gone'
 
 /** Reads a body. The caller must return its bytes to `budget`. */
 export function readBody(
@@ -28,7 +28,7 @@ export function readBody(
     request.on('data', (chunk: Buffer) => {
       if (isSettled) return
       if (bytes + chunk.length > bytesMax) return refuse('too-long')
-      if (!budget.take(chunk.length)) return refuse('no-room')
+      if (!budget.take(chunk.length)) return refuse('over-budget')
       bytes += chunk.length
       chunks.push(chunk)
     })

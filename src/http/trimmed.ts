@@ -1,3 +1,6 @@
+import type { Refusal } from '../contract/index.ts'
+import { Refused } from './reply.ts'
+
 /**
  * White space of Unicode, which the old server trims. JavaScript's `trim` differs: it leaves U+0085 and removes U+FEFF.
  */
@@ -10,4 +13,11 @@ export function trimUnicodeWhitespace(text: string): string {
   while (start < end && WHITE_SPACE.test(text.charAt(start))) start += 1
   while (start < end && WHITE_SPACE.test(text.charAt(end - 1))) end -= 1
   return text.slice(start, end)
+}
+
+/** Returns the trimmed text. @throws Refused with `blank` if the text is only white space. */
+export function requireText(given: string, blank: Refusal): string {
+  const text = trimUnicodeWhitespace(given)
+  if (text === '') throw new Refused(blank)
+  return text
 }

@@ -4,7 +4,7 @@ import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { getNetConfig, isLinkLocal, isLoopback, isNetworkAddress } from '@libp2p/utils'
 import { CODE_P2P, type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { CodedError, LIMITS, type PeerId } from '../base/index.ts'
+import { CodedError, LIMITS, type PeerId, tryOrUndefined } from '../base/index.ts'
 import { kindOfInterface } from '../os/index.ts'
 import type { InterfaceTable } from './interfaces/index.ts'
 import { classifyLinkPath } from './link-path.ts'
@@ -111,9 +111,5 @@ function isTcp(address: Multiaddr): boolean {
 
 function parsed(text: string): Multiaddr | undefined {
   if (text.length > LIMITS.addressBytesMax) return undefined
-  try {
-    return multiaddr(text)
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => multiaddr(text))
 }

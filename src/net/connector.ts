@@ -22,7 +22,7 @@ import type { LastLink } from './link-table.ts'
 import type { NetSettings } from './settings.ts'
 
 /** Limits the back-off of a peer that becomes wanted (100 ms, doubling), so that it is dialled about once a second. */
-const DEMAND_FAILURES_MAX = 4
+const WANTED_FAILURES_MAX = 4
 const PAUSE_MS_PER_MISSING_PEER = 1000
 
 interface ConnectorInit {
@@ -132,7 +132,7 @@ export class Connector {
     const wasKept = this.keeps(peer)
     this.wanted.set(peer, Math.max(wantedUntil, now + forMs) as BootMs)
     if (!wasKept) {
-      target.failures = Math.min(target.failures, DEMAND_FAILURES_MAX)
+      target.failures = Math.min(target.failures, WANTED_FAILURES_MAX)
       this.schedule(target)
     }
     return true
@@ -140,7 +140,7 @@ export class Connector {
 
   /** Resets all back-offs after this machine's addresses changed, because unreachable peers may have become reachable. */
   startOver(): void {
-    for (const target of this.targets.values()) this.hurry(target)
+    for (const target of this.targets.values()) this.resetBackoff(target)
   }
 
   /** The neighbours and wanted peers that are not connected and whose dials are failing. */
@@ -183,7 +183,7 @@ export class Connector {
     }
     const hasUpdate = given.some((address) => !known.given.includes(address))
     known.given = given
-    if (hasUpdate) this.hurry(known)
+    if (hasUpdate) this.resetBackoff(known)
   }
 
   private isWanted(peer: PeerId): boolean {
@@ -198,7 +198,7 @@ export class Connector {
   }
 
   /** Resets the back-off, because this node or the peer has a new address. */
-  private hurry(target: Target): void {
+  private resetBackoff(target: Target): void {
     if (target.timer === undefined) return
     clearTimeout(target.timer)
     target.timer = undefined
@@ -266,7 +266,7 @@ export class Connector {
       (address) => !target.learned.includes(address) && !target.given.includes(address),
     )
     if (usable.length > 0) target.learned = usable
-    if (hasUpdate) this.hurry(target)
+    if (hasUpdate) this.resetBackoff(target)
   }
 
   /**

@@ -85,12 +85,8 @@ export class LinkTable {
   }
 
   onConnection(connection: Connection): void {
-    const peer = peerIdOf(connection.remotePeer)
-    if (peer === undefined || !this.mayConnect(peer)) {
-      refuse(connection, 'the peer is not admitted')
-      return
-    }
-    if (connection.status !== 'open') return
+    const peer = this.admit(connection)
+    if (peer === undefined || connection.status !== 'open') return
     if (!isChooser(this.init.self, peer)) this.await(peer, connection)
     else if (this.prefers(peer, connection)) this.use(peer, connection)
     else this.drop(connection)
@@ -110,12 +106,8 @@ export class LinkTable {
   }
 
   onStream(protocol: Protocol, stream: Stream, connection: Connection): void {
-    const peer = peerIdOf(connection.remotePeer)
-    if (peer === undefined || !this.mayConnect(peer)) {
-      refuse(connection, 'the peer is not admitted')
-      return
-    }
-    if (connection.status !== 'open') return
+    const peer = this.admit(connection)
+    if (peer === undefined || connection.status !== 'open') return
     if (this.linkOn(peer, connection) === undefined) {
       if (isChooser(this.init.self, peer)) {
         stream.abort(
@@ -126,6 +118,14 @@ export class LinkTable {
       this.use(peer, connection)
     }
     this.linkOn(peer, connection)?.accept(protocol, stream)
+  }
+
+  /** Returns the remote peer if it may connect. Otherwise closes the connection. */
+  private admit(connection: Connection): PeerId | undefined {
+    const peer = peerIdOf(connection.remotePeer)
+    if (peer !== undefined && this.mayConnect(peer)) return peer
+    refuse(connection, 'the peer is not admitted')
+    return undefined
   }
 
   private linkOn(peer: PeerId, connection: Connection): Link | undefined {

@@ -26,11 +26,11 @@ const makeFactory: MakeFactory = yamux({
 export function createYamuxMuxer(...components: Parameters<MakeFactory>): StreamMuxerFactory {
   const factory = makeFactory(...components)
   const create = factory.createStreamMuxer.bind(factory)
-  factory.createStreamMuxer = (connection) => withFewUpdates(create(withQuietSend(connection)))
+  factory.createStreamMuxer = (connection) => withFewUpdates(create(withSendErrorsIgnored(connection)))
   return factory
 }
 
-function withQuietSend(connection: MessageStream): MessageStream {
+function withSendErrorsIgnored(connection: MessageStream): MessageStream {
   const send = connection.send.bind(connection)
   connection.send = (data) => {
     try {

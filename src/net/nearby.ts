@@ -6,11 +6,9 @@
  */
 
 import { BlockList, isIPv4 } from 'node:net'
-import type { NetworkInterfaceInfo } from 'node:os'
 import { readArpTable } from '../os/index.ts'
+import type { InterfaceTable } from './interfaces/index.ts'
 import { isOverlayAddress } from './link-path.ts'
-
-type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>
 
 /** The MAC address reported for tunnel interfaces, which connect machines directly and have none. */
 const NO_HARDWARE = '00:00:00:00:00:00'
@@ -18,7 +16,7 @@ const NO_HARDWARE = '00:00:00:00:00:00'
 /** Call this after sending to `host`, which fills the ARP table. @param neighbours the addresses with a known MAC address. */
 export function isOnSameNetwork(
   host: string,
-  interfaces: Interfaces,
+  interfaces: InterfaceTable,
   neighbours: () => Pick<ReadonlySet<string>, 'has'> = readArpTable,
 ): boolean {
   const own = Object.values(interfaces).flatMap((infos = []) => infos.filter(({ internal }) => !internal))

@@ -6,26 +6,17 @@ const IN_USE = /EADDRINUSE: address already in use (\S+)/
 const ABSENT = /EADDRNOTAVAIL: address not available (\S+)/
 const FORBIDDEN = /EACCES: permission denied (\S+)/
 
-export function toNetworkStartError(thrown: unknown): CodedError {
-  const reason = reasonOf(thrown)
+export function toNetworkStartError(cause: unknown): CodedError {
+  const reason = reasonOf(cause)
   const inUse = IN_USE.exec(reason)?.[1]
   if (inUse !== undefined)
-    return new CodedError('net.port_in_use', { address: inUse, flag: '--peer-port' }, { cause: thrown })
+    return new CodedError('net.port_in_use', { address: inUse, flag: '--peer-port' }, { cause })
   const absent = ABSENT.exec(reason)?.[1]
-  if (absent !== undefined)
-    return new CodedError('net.address_absent', { address: absent }, { cause: thrown })
+  if (absent !== undefined) return new CodedError('net.address_absent', { address: absent }, { cause })
   const forbidden = FORBIDDEN.exec(reason)?.[1]
   if (forbidden !== undefined) {
     const accepts = 'a port that this user may listen on'
-    return new CodedError(
-      'input.invalid',
-      { field: 'listen address', got: forbidden, accepts },
-      { cause: thrown },
-    )
+    return new CodedError('input.invalid', { field: 'listen address', got: forbidden, accepts }, { cause })
   }
-  return new CodedError(
-    'internal',
-    { reason: `the peer network did not start: ${reason}` },
-    { cause: thrown },
-  )
+  return new CodedError('internal', { reason: `the peer network did not start: ${reason}` }, { cause })
 }

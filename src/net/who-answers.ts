@@ -10,14 +10,14 @@ import { createHost } from './host.ts'
 import { privateKeyOfSeed } from './identity.ts'
 import { DEFAULT_SETTINGS } from './settings.ts'
 
-/** @param patienceMs how long each address has to answer. */
+/** @param timeoutMs how long each address has to answer. */
 export async function findRunningPeers<Peer extends { peer: PeerId; addresses: readonly string[] }>(
   scopeId: ScopeId,
   peers: readonly Peer[],
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<readonly Peer[]> {
   const proven = new Set<string>()
-  const settings = { ...DEFAULT_SETTINGS, addressDialTimeoutMs: patienceMs, dialTimeoutMs: 2 * patienceMs }
+  const settings = { ...DEFAULT_SETTINGS, addressDialTimeoutMs: timeoutMs, dialTimeoutMs: 2 * timeoutMs }
   const dialler = new Dialler(settings)
   const host = await createHost({
     scopeId,

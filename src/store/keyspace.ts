@@ -2,7 +2,7 @@
  * The layout of the keys. The first byte of a key names its section, the rest names the record. Numbers are big-endian,
  * so that the order of the bytes is the order of the log. A prefix is never given a second meaning.
  */
-import { type LogIndex, logIndex } from '../base/index.ts'
+import { type LogIndex, logIndex, tryOrUndefined } from '../base/index.ts'
 
 /** The parts of the store, in the order in which the ledger lists their fingerprints. Add new sections at the end. */
 export const SECTIONS = [
@@ -50,11 +50,7 @@ export function namedKey(section: Section, name: string): Uint8Array {
 
 /** The name in a key. `undefined` when the bytes are not UTF-8, which this program never writes. */
 export function parseKeyName(key: Uint8Array): string | undefined {
-  try {
-    return UTF8_STRICT.decode(key.subarray(1))
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => UTF8_STRICT.decode(key.subarray(1)))
 }
 
 export function entryKey(index: number): Uint8Array {

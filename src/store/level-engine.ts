@@ -4,6 +4,7 @@
  * is checked before LevelDB opens it (`level-folder.ts`), and the records that LevelDB returns are checked again by the
  * code above this file.
  */
+
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Level } from 'level'
@@ -11,7 +12,8 @@ import { CodedError, LIMITS } from '../base/index.ts'
 import { isMacos } from '../os/index.ts'
 import type { DiskBudget } from './disk-budget.ts'
 import type { Engine, Operation, Visitor } from './engine.ts'
-import { reasonOf, translateLevelOpenError } from './level-errors.ts'
+import { readErrorMessage, writeFailedError } from './file-errors.ts'
+import { translateLevelOpenError } from './level-errors.ts'
 import { hasDatabase, readLevelFolder } from './level-folder.ts'
 import { type MarkFile, markPath, openMarkFile } from './mark-file.ts'
 import { corruptStoreError, throwOnDamage } from './record.ts'
@@ -114,7 +116,7 @@ class LevelEngine implements Engine {
       try {
         await this.space.untilWritten(() => this.try(change))
       } catch (cause) {
-        this.failure = cause instanceof CodedError ? cause : this.writeFailed(cause)
+        this.failure = cause instanceof CodedError ? cause : writeFailedError(this.path, cause)
         throw this.failure
       }
     })
@@ -132,15 +134,11 @@ class LevelEngine implements Engine {
     this.isTorn = false
   }
 
-  private writeFailed(cause: unknown): CodedError {
-    return new CodedError('store.write_failed', { path: this.path, reason: reasonOf(cause) }, { cause })
-  }
-
   private async read<Value>(reading: Promise<Value>): Promise<Value> {
     try {
       return await reading
     } catch (cause) {
-      throw corruptStoreError(this.path, reasonOf(cause), cause)
+      throw corruptStoreError(this.path, readErrorMessage(cause), cause)
     }
   }
 }

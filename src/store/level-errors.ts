@@ -1,5 +1,7 @@
 /** Translates the errors of LevelDB when it opens a folder into the errors of this program. */
+
 import { CodedError } from '../base/index.ts'
+import { hasErrorCode, readErrorMessage } from './file-errors.ts'
 import { corruptStoreError } from './record.ts'
 
 /**
@@ -10,22 +12,14 @@ const HELD = /temporarily unavailable|Permission denied|already held by process|
 
 export function translateLevelOpenError(path: string, thrown: unknown): CodedError {
   const cause = thrown instanceof Error && thrown.cause !== undefined ? thrown.cause : thrown
-  const reason = reasonOf(cause)
-  if (hasCode(cause, 'LEVEL_LOCKED'))
+  const reason = readErrorMessage(cause)
+  if (hasErrorCode(cause, 'LEVEL_LOCKED'))
     return HELD.test(reason)
       ? new CodedError('store.in_use', { path }, { cause: thrown })
       : new CodedError('store.no_locks', { path, reason }, { cause: thrown })
   // If a file is missing that CURRENT or the manifest names, the store is damaged, however LevelDB classifies the
   // error.
-  const damaged = hasCode(cause, 'LEVEL_CORRUPTION') || /No such file/.test(reason)
+  const damaged = hasErrorCode(cause, 'LEVEL_CORRUPTION') || /No such file/.test(reason)
   if (damaged) return corruptStoreError(path, reason, thrown)
   return new CodedError('store.write_failed', { path, reason }, { cause: thrown })
-}
-
-function hasCode(thrown: unknown, code: string): boolean {
-  return thrown instanceof Error && 'code' in thrown && thrown.code === code
-}
-
-export function reasonOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown)
 }

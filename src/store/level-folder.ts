@@ -3,9 +3,10 @@
  * every live table and write-ahead log. This reads the whole store once, which takes about a quarter of a second for
  * 100 MiB.
  */
+
 import { readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { CodedError } from '../base/index.ts'
+import { hasErrorCode, writeFailedError } from './file-errors.ts'
 import { readLogFile } from './log-file.ts'
 import { type Manifest, readManifest } from './manifest-file.ts'
 import { markPath } from './mark-file.ts'
@@ -123,9 +124,8 @@ async function namesIn(path: string): Promise<readonly string[]> {
   try {
     return await readdir(path)
   } catch (cause) {
-    if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return []
-    const reason = cause instanceof Error ? cause.message : String(cause)
-    throw new CodedError('store.write_failed', { path, reason }, { cause })
+    if (hasErrorCode(cause, 'ENOENT')) return []
+    throw writeFailedError(path, cause)
   }
 }
 

@@ -36,12 +36,12 @@ export class LevelSnapshot implements RecordSource {
   /** @param onDamage receives an error for every part that cannot be read. */
   static async read(path: string, onDamage: (damage: CodedError) => void): Promise<LevelSnapshot> {
     const snapshot = new LevelSnapshot(path)
-    const marker = (isSound: boolean, what: string) => {
+    const check = (isSound: boolean, what: string) => {
       if (!isSound) onDamage(corruptStoreError(path, what))
     }
     await readLevelFolder(path, onDamage, {
-      block: (block) => marker(snapshot.addBlock(block), 'a block of a table, which cannot be read'),
-      batch: (batch) => marker(snapshot.addBatch(batch), 'a batch of a log file, which cannot be read'),
+      block: (block) => check(snapshot.addBlock(block), 'a block of a table, which cannot be read'),
+      batch: (batch) => check(snapshot.addBatch(batch), 'a batch of a log file, which cannot be read'),
     })
     return snapshot
   }

@@ -49,10 +49,10 @@ interface LogReading {
   /** The fingerprint in the ledger: the last index, and the checksum of the last run. */
   readonly expected: Fingerprint | undefined
   /** Called before the entries of a run. */
-  readonly visitRun: (run: EntryRun) => void
+  readonly visitRun?: (run: EntryRun) => void
   readonly visit: (entry: Entry) => void
   /** Called with the first index of each run that is still on the disk and holds no entry after the base. */
-  readonly visitObsolete: (first: LogIndex) => void
+  readonly visitObsolete?: (first: LogIndex) => void
   readonly onDamage: OnDamage
 }
 
@@ -99,7 +99,7 @@ class LogWalk {
     const { first } = run
     // The last run has no successor, so it ends where the log ends.
     const until = end ?? expected?.count ?? first
-    if (first <= base.index && until <= base.index) return visitObsolete(first)
+    if (first <= base.index && until <= base.index) return visitObsolete?.(first)
     if (expected !== undefined && first > expected.count) return onDamage(beyond(this.path, first))
     if (first > this.last + 1) onDamage(missing(this.path, this.last + 1, first - 1))
     const previous = first <= this.last + 1 ? this.link : undefined
@@ -132,12 +132,12 @@ class LogWalk {
     if (first + entries.length <= base.index + 1) {
       // The run was compacted, and the run that should follow it is missing.
       this.link = link
-      return visitObsolete(first)
+      return visitObsolete?.(first)
     }
     if (link !== undefined && previous !== link)
       throw corruptStoreError(path, `raft entry ${first} does not follow entry ${first - 1}`)
     this.link = record.check
-    visitRun({ first, previous, check: record.check })
+    visitRun?.({ first, previous, check: record.check })
     for (const [place, entry] of entries.entries()) {
       const index = first + place
       if (index <= base.index || index > end) continue

@@ -13,11 +13,13 @@
  * sync.) Each slot holds its number twice. Otherwise one damaged byte in the newest slot would make an older one count,
  * while a second damaged byte could have hit the last batch of the database.
  */
+
 import { type FileHandle, open, readFile, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { CodedError, LIMITS } from '../base/index.ts'
+import { type CodedError, LIMITS } from '../base/index.ts'
 import type { HighWaterMark } from './engine.ts'
+import { hasErrorCode, writeFailedError } from './file-errors.ts'
 import { corruptStoreError, throwIfPermissionDenied } from './record.ts'
 
 const SLOTS = 3
@@ -44,7 +46,7 @@ export async function readMarkFile(path: string): Promise<MarkContents | undefin
   try {
     file = await readFile(path)
   } catch (cause) {
-    if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return undefined
+    if (hasErrorCode(cause, 'ENOENT')) return undefined
     throwIfPermissionDenied(path, cause)
     throw corruptStoreError(path, 'the high-water mark cannot be read', cause)
   }
@@ -108,7 +110,7 @@ export class MarkFile implements HighWaterMark {
       await rename(fresh, this.path)
       await syncFolder(dirname(this.path))
     } catch (cause) {
-      throw this.writeFailed(cause)
+      throw writeFailedError(this.path, cause)
     }
     this.newest = this.written = this.synced = batch
   }
@@ -192,13 +194,8 @@ export class MarkFile implements HighWaterMark {
   }
 
   private fail(cause: unknown): void {
-    this.failure ??= this.writeFailed(cause)
+    this.failure ??= writeFailedError(this.path, cause)
     this.settled?.resolve()
-  }
-
-  private writeFailed(cause: unknown): CodedError {
-    const reason = cause instanceof Error ? cause.message : String(cause)
-    return new CodedError('store.write_failed', { path: this.path, reason }, { cause })
   }
 }
 

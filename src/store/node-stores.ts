@@ -188,7 +188,7 @@ async function assemble(engine: Engine, ledger: Ledger): Promise<Opened> {
       },
       begin: () => log.exclusively(() => marker.set('older')),
       done: (hardState, base) =>
-        log.exclusively(() => combineStoreChanges(log.restart(hardState, base), marker.clear())),
+        log.exclusively(() => combineStoreChanges(log.restart(hardState, base), marker.set(undefined))),
     },
     installSnapshot: async ({ hardState, base, records }) => {
       assert(!isBarred(), 'a store that has forgotten something takes no part before it has rejoined')

@@ -1,9 +1,11 @@
 /**
  * The files that hold output logs, in a folder (`OutputFolder`) or in memory (`MemoryFolder`). There are no subfolders.
  */
+
 import { type FileHandle, mkdir, open, readdir, stat, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { CodedError, LIMITS } from '../base/index.ts'
+import { hasErrorCode, readErrorMessage, writeFailedError } from './file-errors.ts'
 import { syncFolder } from './mark-file.ts'
 
 export interface OutputFile {
@@ -65,7 +67,7 @@ export class OutputFolder implements OutputFiles {
         found.push({ name, bytes: size, writtenMs: mtimeMs })
       }
     } catch (cause) {
-      if (!isAbsent(cause)) throw this.unreadable(this.path, cause)
+      if (!hasErrorCode(cause, 'ENOENT')) throw this.unreadable(this.path, cause)
     }
     return found.sort((a, b) => a.writtenMs - b.writtenMs)
   }
@@ -106,7 +108,7 @@ export class OutputFolder implements OutputFiles {
         }
       })
     } catch (cause) {
-      if (!isAbsent(cause)) throw this.unreadable(join(this.path, name), cause)
+      if (!hasErrorCode(cause, 'ENOENT')) throw this.unreadable(join(this.path, name), cause)
     }
     return buffer.subarray(0, length)
   }
@@ -121,11 +123,11 @@ export class OutputFolder implements OutputFiles {
     if (handle !== undefined) {
       handle.isRemoved = true
       this.handles.delete(name)
-      if (handle.users === 0) void closeQuietly(handle)
+      if (handle.users === 0) void closeIgnoringErrors(handle)
     }
     await this.writing(name, () =>
       unlink(join(this.path, name)).catch((cause: unknown) => {
-        if (!isAbsent(cause)) throw cause
+        if (!hasErrorCode(cause, 'ENOENT')) throw cause
       }),
     )
   }
@@ -133,7 +135,7 @@ export class OutputFolder implements OutputFiles {
   async close(): Promise<void> {
     const handles = [...this.handles.values()]
     this.handles.clear()
-    await Promise.all(handles.map(closeQuietly))
+    await Promise.all(handles.map(closeIgnoringErrors))
   }
 
   private async use<Value>(
@@ -158,7 +160,7 @@ export class OutputFolder implements OutputFiles {
       throw cause
     } finally {
       handle.users -= 1
-      if (handle.isRemoved && handle.users === 0) void closeQuietly(handle)
+      if (handle.isRemoved && handle.users === 0) void closeIgnoringErrors(handle)
       this.closeUnused()
     }
   }
@@ -168,7 +170,7 @@ export class OutputFolder implements OutputFiles {
       if (this.handles.size <= LIMITS.outputOpenFilesMax) return
       if (handle.users > 0) continue
       this.handles.delete(name)
-      void closeQuietly(handle)
+      void closeIgnoringErrors(handle)
     }
   }
 
@@ -201,13 +203,12 @@ export class OutputFolder implements OutputFiles {
     try {
       await work()
     } catch (cause) {
-      const path = join(this.path, name)
-      throw new CodedError('store.write_failed', { path, reason: reasonOf(cause) }, { cause })
+      throw writeFailedError(join(this.path, name), cause)
     }
   }
 
   private unreadable(path: string, cause: unknown): CodedError {
-    return new CodedError('store.unreadable', { path, reason: reasonOf(cause) }, { cause })
+    return new CodedError('store.unreadable', { path, reason: readErrorMessage(cause) }, { cause })
   }
 }
 
@@ -221,12 +222,7 @@ async function writeAll(file: FileHandle, position: number, parts: readonly Uint
     at += (await file.write(whole, at, bytes - at, position + at)).bytesWritten
 }
 
-async function closeQuietly({ file }: Handle): Promise<void> {
+async function closeIgnoringErrors({ file }: Handle): Promise<void> {
   // All written data was synced, and a file that could not be opened need not be closed.
   await file.then((opened) => opened.close()).catch(() => undefined)
 }
-
-const isAbsent = (cause: unknown): boolean =>
-  cause instanceof Error && 'code' in cause && cause.code === 'ENOENT'
-
-const reasonOf = (cause: unknown): string => (cause instanceof Error ? cause.message : String(cause))

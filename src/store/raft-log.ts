@@ -246,9 +246,7 @@ export class RaftLog implements LogStore {
     await readEntries(this.init.engine, {
       base: this.base,
       expected: this.fingerprint,
-      visitRun: () => undefined,
       visit: (entry) => entries.push(entry),
-      visitObsolete: () => undefined,
       onDamage: throwOnDamage,
     })
     return entries

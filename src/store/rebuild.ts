@@ -7,11 +7,13 @@
  * away, so that its damage can be examined. A crash during this leaves either the old store, which may lack its mark,
  * or no store and a finished new one beside it, which the next attempt moves into place.
  */
+
 import { access, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { CodedError } from '../base/index.ts'
+import type { CodedError } from '../base/index.ts'
 import type { JournalStore } from '../task/index.ts'
 import type { Engine } from './engine.ts'
+import { writeFailedError } from './file-errors.ts'
 import { openLevelEngine, requireDatabaseUnlocked } from './level-engine.ts'
 import { removeStores } from './level-folder.ts'
 import { LevelSnapshot } from './level-snapshot.ts'
@@ -63,11 +65,11 @@ export async function rebuildForRejoin(path: string): Promise<RebuildReport> {
 async function salvage(path: string, lost: string[]): Promise<Kept> {
   if (await exists(path)) await requireDatabaseUnlocked(path)
   else lost.push('the database is missing')
-  const marker = (damage: CodedError) => lost.push(damage.message)
-  const snapshot = await LevelSnapshot.read(path, marker)
+  const onDamage = (damage: CodedError) => lost.push(damage.message)
+  const snapshot = await LevelSnapshot.read(path, onDamage)
   const head = await tryReadStoreHead(snapshot, undefined, () => undefined)
   if (head === undefined) lost.push('the ledger cannot be read: nobody can say whether more is missing')
-  const kept = (section: NamedSection) => readIntactRecords(snapshot, section, head, marker)
+  const kept = (section: NamedSection) => readIntactRecords(snapshot, section, head, onDamage)
   return {
     meta: await kept('meta'),
     submitterJournal: await kept('submitterJournal'),
@@ -126,7 +128,6 @@ async function moveIfThere(from: string, to: string): Promise<boolean> {
     await rename(from, to)
     return true
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause)
-    throw new CodedError('store.write_failed', { path: to, reason }, { cause })
+    throw writeFailedError(to, cause)
   }
 }

@@ -31,15 +31,8 @@ export class RejoinMarker {
     return new RejoinMarker(records, marker && (marker.length === 0 ? 'lost' : 'older'))
   }
 
-  set(reason: RejoinReason): Change {
-    return this.change(reason)
-  }
-
-  clear(): Change {
-    return this.change(undefined)
-  }
-
-  private change(reason: RejoinReason | undefined): Change {
+  /** `undefined` clears the marker. */
+  set(reason: RejoinReason | undefined): Change {
     const value = reason && (reason === 'older' ? OLDER : new Uint8Array())
     const change = this.records.change([{ name: '', value }])
     const accept = () => {

@@ -31,13 +31,13 @@ export async function readSection(
   let count = 0
   let digest = 0
   let damaged = 0
-  const marker: OnDamage = (damage) => {
+  const countDamage: OnDamage = (damage) => {
     damaged += 1
     onDamage(damage)
   }
   await source.scan(SECTION_KEY_PREFIX[section], (key, value) => {
     count += 1
-    catchStoreDamage(marker, () => {
+    catchStoreDamage(countDamage, () => {
       const name = parseKeyName(key)
       if (name === undefined) throw corruptStoreError(path, `the name of a ${noun} is not text`)
       const record = unseal(path, name === '' ? noun : `${noun} ${name}`, key, value)

@@ -144,13 +144,11 @@ async function readLog(
   await readEntries(snapshot, {
     base,
     expected: head?.ledger.sections.entries,
-    visitRun: () => undefined,
     visit: ({ index, kind, data }) => {
       entries += 1
       lastIndex = index
       if (kind === 'configuration') configuration = data
     },
-    visitObsolete: () => undefined,
     onDamage,
   })
   checkLogConsistency(path, { base, hardState, lastIndex, appliedIndex: appliedIndex ?? 0 }, onDamage)

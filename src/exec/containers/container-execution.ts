@@ -119,8 +119,10 @@ export class ContainerExecution implements Execution {
       pipe,
     }
     const isOwn = container.inside === undefined
-    if (isOwn) mkdirSync(gate, { recursive: true, mode: 0o700 })
-    if (isOwn) this.context.removal.track(name, engine, spec.folders ?? [])
+    if (isOwn) {
+      mkdirSync(gate, { recursive: true, mode: 0o700 })
+      this.context.removal.track(name, engine, spec.folders ?? [])
+    }
     writeFileSync(envFile, plain, { mode: 0o600 })
     if (pipe !== undefined) await this.makePipe(join(gate, pipe), piped)
     if (isOwn)

@@ -1,7 +1,8 @@
 /** Finds the container engine of this machine, and calls its command line. */
+
 import { execFile } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
-import { LIMITS } from '../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../base/index.ts'
 import { findProgram } from '../find-program.ts'
 
 export const ENGINE_NAMES = ['podman', 'docker'] as const
@@ -36,11 +37,7 @@ export function findEngine(setting: EngineName | 'auto' | 'off', env: NodeJS.Pro
 }
 
 export function findProgramOnPath(env: NodeJS.ProcessEnv, name: string): string | undefined {
-  try {
-    return findProgram(name, env['PATH'], '/')
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => findProgram(name, env['PATH'], '/'))
 }
 
 /** Many machines have the Docker client but no daemon, or no permission to use it. They would accept container tasks and fail them. */

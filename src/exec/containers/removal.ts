@@ -1,14 +1,15 @@
 /** Cleans up after containers: returns their files to the node's account and removes the containers. Failed removals are retried, even after a node restart. */
+
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
-import { LIMITS, type Logger } from '../../base/index.ts'
+import { LIMITS, type Logger, tryOrUndefined } from '../../base/index.ts'
 import type { TaskFolder } from '../execution.ts'
 import { ENGINE_NAMES, type Engine, type EngineCall } from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
 import { closeGate, containerStateFolder, containersFolder, listFolderOrEmpty, NODE_LABEL } from './places.ts'
 
-const markerSchema = z.object({
+const recordSchema = z.object({
   engine: z.object({ name: z.enum(ENGINE_NAMES), path: z.string() }),
   folders: z.array(z.string()),
 })
@@ -39,7 +40,7 @@ export class ContainerCleanup {
   /** Call this before the container is created. */
   track(name: string, engine: Engine, folders: readonly TaskFolder[]): void {
     const own = folders.flatMap(({ path, isNamedPath }) => (isNamedPath ? [] : path))
-    writeFileSync(this.markerPath(name), JSON.stringify({ engine, folders: own }))
+    writeFileSync(this.recordPath(name), JSON.stringify({ engine, folders: own }))
   }
 
   /** With rootless podman, `tar` or `chown` in a container can assign files to other uids, so that the account cannot read or delete them. */
@@ -47,13 +48,13 @@ export class ContainerCleanup {
     const record = this.read(name)
     const folders = record?.folders.filter((path) => existsSync(path)) ?? []
     if (record?.engine.name !== 'podman' || process.getuid?.() === 0 || folders.length === 0) return
-    const strange = ['-xdev', '(', '!', '-uid', '0', '-o', '!', '-gid', '0', ')']
+    const foreignOwned = ['-xdev', '(', '!', '-uid', '0', '-o', '!', '-gid', '0', ')']
     const argv = [
       record.engine.path,
       'unshare',
       'find',
       ...folders,
-      ...strange,
+      ...foreignOwned,
       '-exec',
       'chown',
       '-h',
@@ -142,15 +143,11 @@ export class ContainerCleanup {
   }
 
   /** A missing or incomplete record means that no container was created. */
-  private read(name: string): z.output<typeof markerSchema> | undefined {
-    try {
-      return markerSchema.parse(JSON.parse(readFileSync(this.markerPath(name), 'utf8')))
-    } catch {
-      return undefined
-    }
+  private read(name: string): z.output<typeof recordSchema> | undefined {
+    return tryOrUndefined(() => recordSchema.parse(JSON.parse(readFileSync(this.recordPath(name), 'utf8'))))
   }
 
-  private markerPath(name: string): string {
+  private recordPath(name: string): string {
     return join(containerStateFolder(this.init.directory, name), 'note.json')
   }
 }

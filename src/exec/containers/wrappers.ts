@@ -14,7 +14,7 @@ const stateFolder = (directory: string): string => join(directory, 'started')
 /** Records whether `run` or `create` made the container. */
 const VERB_LABEL = 'populi.verb'
 /** Ends a complete record. If it is missing, the wrapper was interrupted before it called the engine. */
-const NOTICE_END = 'end'
+const RECORD_END = 'end'
 const ROUNDS_MAX = 4
 
 /** Environment variables that select the engine's daemon or storage. */
@@ -63,10 +63,10 @@ write() {
   printf '%s\\0' "$@"
 }
 notes=\${here%/*}/started/$POPULI_EXECUTION_ID
-note=$notes/${name}-$(with_options write ${NOTICE_END} "$@" | cksum | tr ' ' -)
+note=$notes/${name}-$(with_options write ${RECORD_END} "$@" | cksum | tr ' ' -)
 # An engine that is out of reach starts nothing, and could not confirm an end either.
 if [ ! -s "$note" ] && with_options command version "$@" </dev/null >/dev/null 2>&1; then
-  mkdir -p "$notes" && with_options write ${NOTICE_END} "$@" >"$note" || exit 125
+  mkdir -p "$notes" && with_options write ${RECORD_END} "$@" >"$note" || exit 125
 fi
 
 n=0
@@ -125,7 +125,7 @@ export class StartedContainers {
     const ends = listFolderOrEmpty(folder).map((file) => {
       const words = readFileSync(join(folder, file), 'utf8').split('\0').slice(0, -1)
       return (
-        words.pop() !== NOTICE_END || this.stopAt(['env', ...words], executionId, file.startsWith('docker'))
+        words.pop() !== RECORD_END || this.stopAt(['env', ...words], executionId, file.startsWith('docker'))
       )
     })
     return (await Promise.all(ends)).every(Boolean)

@@ -8,30 +8,22 @@ export class MarkedOutput {
   private readonly mark: Buffer
   /** The last bytes read, if they may be the beginning of the mark. */
   private held: Buffer = Buffer.alloc(0)
-  private isMarked = false
+  /** Whether the mark was read. */
+  isOver = false
   private readonly readFrame: (piece: Buffer) => void
-  private frame: Uint8Array | undefined
+  /** The frame after the mark, once it is complete. */
+  result: Uint8Array | undefined
 
   constructor(mark: Buffer) {
     this.mark = mark
     this.readFrame = createFrameSplitter((frame) => {
-      this.frame ??= frame
+      this.result ??= frame
     })
-  }
-
-  /** Whether the mark was read. */
-  get isOver(): boolean {
-    return this.isMarked
-  }
-
-  /** The frame after the mark, once it is complete. */
-  get result(): Uint8Array | undefined {
-    return this.frame
   }
 
   /** @returns the part of `chunk` that is output. @throws CodedError `limit.exceeded`: the result is too large. */
   push(chunk: Uint8Array): Uint8Array {
-    if (this.isMarked) {
+    if (this.isOver) {
       this.readFrame(Buffer.from(chunk))
       return EMPTY
     }
@@ -41,7 +33,7 @@ export class MarkedOutput {
         : Buffer.concat([this.held, chunk])
     const at = bytes.indexOf(this.mark)
     if (at >= 0) {
-      this.isMarked = true
+      this.isOver = true
       this.held = EMPTY
       this.readFrame(bytes.subarray(at + this.mark.length))
       return bytes.subarray(0, at)

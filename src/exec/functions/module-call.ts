@@ -35,7 +35,8 @@ export class ModuleCall implements Execution {
   private readonly settled = Promise.withResolvers<ExecutionEnd>()
   private host: CallHost | undefined
   private wasToldToEnd = false
-  private isSettled = false
+  /** Whether the call has ended, so that it needs no host. */
+  isOver = false
 
   constructor(spec: FunctionSpec, reader: OutputReader, logger: Logger) {
     this.spec = spec
@@ -57,11 +58,6 @@ export class ModuleCall implements Execution {
     this.wasToldToEnd = true
     if (this.host !== undefined) this.host.end(reason)
     else this.settle({ exitCode: undefined, signal: undefined, cause: 'killed-on-order', quiet: true })
-  }
-
-  /** Whether the call has ended, so that it needs no host. */
-  get isOver(): boolean {
-    return this.isSettled
   }
 
   /** Assigns the call to a host, which decides from then on how the call ends. */
@@ -141,7 +137,7 @@ export class ModuleCall implements Execution {
   }
 
   private settle(end: ExecutionEnd): void {
-    this.isSettled = true
+    this.isOver = true
     this.start.reject(new CodedError('operation.cancelled', { what: `function ${this.spec.name}` }))
     this.settled.resolve(end)
   }
