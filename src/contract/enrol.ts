@@ -20,7 +20,7 @@ import { base64urlBytesSchema } from './bytes-text.ts'
 const INVITE_ID = /^[a-z2-7]{26}$/
 const MULTIADDR = /^\/[\x21-\x7e]+$/
 
-/** The schema of an id that `check` accepts. */
+/** A schema for the ids for which `check` does not throw. */
 function id<Id extends string>(check: (value: string) => Id, message: string) {
   const isValid = (value: unknown): boolean =>
     typeof value === 'string' && tryOrUndefined(() => check(value)) !== undefined

@@ -1,6 +1,6 @@
 declare global {
   interface JSON {
-    /** Part of ES2026. Node.js has it, but the types of the compiler do not. */
+    /** Node.js has this ES2026 function, but TypeScript does not declare it. */
     rawJSON(text: string): unknown
   }
 }

@@ -19,7 +19,7 @@ const unconfigured = (sentence: string): Refusal => ({ status: 503, sentence, co
 export const REFUSALS = {
   unauthorized: refusal(401, 'unauthorized'),
   untrustedNode: refusal(403, 'untrusted node'),
-  /** Not part of the legacy interface. Keeps a web page from using its visitor's mesh when no token is configured. */
+  /** Not part of the legacy interface. Stops DNS rebinding attacks when no token is configured. */
   otherHost: refusal(403, 'populi: without a token only localhost is served under its own name'),
   /** Not part of the legacy interface. */
   otherAccount: refusal(

@@ -9,7 +9,7 @@
 declare const carried: unique symbol
 
 interface Carries<Value> {
-  /** Exists only for the compiler. */
+  /** A phantom field that carries the value type. It does not exist at run time. */
   readonly [carried]?: Value
 }
 

@@ -12,7 +12,7 @@ export interface CommandDefaults {
   readonly home: string | undefined
 }
 
-/** The files in which systemd and Debian keep the language of the system. */
+/** The files in which systemd and Debian store the system locale. */
 const LOCALE_FILES = ['/etc/locale.conf', '/etc/default/locale']
 
 /**

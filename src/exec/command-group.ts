@@ -56,7 +56,7 @@ export class CommandCgroup {
     return `${CGROUPS_FOLDER}${controlGroupOf(pid) ?? ''}/`.startsWith(`${this.folder}/`)
   }
 
-  /** The kernel also counts processes that `hidepid` hides from this account. */
+  /** Unlike a scan of /proc, this check also sees processes that `hidepid` hides from this account. */
   get isEmpty(): boolean {
     return this.counter('cgroup.events', 'populated') === 0
   }
@@ -74,7 +74,7 @@ export class CommandCgroup {
     ifPossible(() => this.write('cpu.max', 'max'))
   }
 
-  /** A group that still has a process stays until systemd removes it with the service. */
+  /** Removes the cgroup if it is empty. Otherwise systemd removes it when the service stops. */
   remove(): void {
     ifPossible(() => removeTree(this.folder))
   }

@@ -48,7 +48,7 @@ export interface StartedCommand {
   readonly output: Readonly<Record<OutputStream, Readable>>
   readonly input: CommandInput | undefined
   readonly terminal?: PseudoTerminal | undefined
-  /** Resolves some time after the process has ended. The system does not reuse its pid before that. */
+  /** Resolves when the process has been reaped. Its pid cannot be reused earlier. */
   readonly exited: Promise<CommandExit>
 }
 
@@ -139,7 +139,7 @@ class LibraryStarter {
     }
   }
 
-  /** One SIGCHLD may stand for several ended children. */
+  /** Checks all children, because the kernel merges SIGCHLD signals that arrive together. */
   private poll(): void {
     for (const end of this.library.endsOf(this.running.keys())) {
       this.running.get(end.pid)?.({ ...nameSignal(end), usage: usageOf(end) })

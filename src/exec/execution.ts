@@ -19,7 +19,7 @@ export interface ExecutionSpec {
   /** The standard input. Without one, the command reads from `/dev/null`. */
   readonly input?: InputSource | undefined
   readonly terminal?: TerminalStart | undefined
-  /** The command gets a control group of its own. Where that is impossible, it does not start. */
+  /** Limits need a cgroup. If none can be created, the command does not start. */
   readonly limits?: CommandLimits | undefined
   /** Variables that the command gets only if neither its task, the settings nor the environment of the node have them. */
   readonly defaultEnv?: Readonly<Record<string, string>> | undefined
@@ -70,16 +70,16 @@ export interface CommandUsage {
   readonly peakGpuMemoryMib?: number | undefined
 }
 
-/** What all processes of a command may use together. */
+/** Resource limits for all processes of a command combined. */
 export interface CommandLimits {
   readonly memoryMib?: number | undefined
   readonly cores?: number | undefined
 }
 
-/** Whether the command reached its own limit, or the machine had no memory left before that. */
+/** The cause of an OOM kill: the command reached its own limit, or the whole machine ran out of memory. */
 export type MemoryShortage = 'limit' | 'machine'
 
-/** A command that has started and reads its input. */
+/** The input side of a running command. */
 export interface CommandInputSink {
   /** Writes the next chunk to the command's stdin. `undefined` signals EOF. */
   give(piece: Uint8Array | undefined): void
@@ -170,7 +170,7 @@ export type OutputReader = (stream: OutputStream, chunk: Uint8Array) => Promise<
 
 export interface Execution {
   readonly executionId: ExecutionId
-  /** Rejects with a `CodedError` when nothing was started. A rejection that nothing handles is harmless. */
+  /** Rejects with a `CodedError` if the command did not start. Callers need not handle the rejection. */
   readonly started: Promise<{ readonly pid: number }>
   /** Never rejects. Resolves when all output is consumed and all processes have exited, or after a timeout. */
   readonly ended: Promise<ExecutionEnd>

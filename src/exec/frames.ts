@@ -41,7 +41,7 @@ export class FrameWriter {
   }
 }
 
-/** Returns a frame as one piece, for a pipe that another component writes. @throws CodedError `limit.exceeded` */
+/** Encodes a frame into a single buffer, for callers without a `FrameWriter`. @throws CodedError `limit.exceeded` */
 export function frameOf(message: object): Uint8Array {
   return Buffer.concat(partsOf(message))
 }

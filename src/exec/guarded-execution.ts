@@ -154,7 +154,7 @@ export class GuardedExecution {
     else this.inputPump?.write(bytes)
   }
 
-  /** Keys that come faster than programs read them are dropped, as by every terminal. */
+  /** Like any terminal, drops keystrokes when the input buffer is full. */
   type(keys: Uint8Array): void {
     const typed = this.terminal?.keys
     if (typed?.writableNeedDrain === false) typed.write(keys)
@@ -304,7 +304,7 @@ export class GuardedExecution {
     this.kill('exited', poll)
   }
 
-  /** The main process has ended after TERM. The rest of its group has until `killAt`. */
+  /** Called when the main process has exited after SIGTERM. Waits for the rest of its process group, at most until `killAt`. */
   private async outlast(cause: EndCause): Promise<void> {
     const poll = await this.pollUntil((found) => !found.some((info) => info.group === this.leader.pid))
     if (poll !== undefined) this.kill(cause, poll)

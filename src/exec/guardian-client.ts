@@ -121,12 +121,11 @@ export class GuardianClient {
     return present(this.leftoversInit, 'the owner of the directory').owner
   }
 
-  /** Pid of the running guardian. */
   get guardianPid(): number | undefined {
     return this.guardian?.pid
   }
 
-  /** Says whether a process belongs to this node. Before `start` none does. */
+  /** Classifies a process as the node, a task, foreign or gone. Tasks are recognised only after `start`. */
   ownerOfProcess(pid: number): ProcessOwner {
     return processOwner(pid, this.leftoversInit?.owner ?? '')
   }

@@ -16,9 +16,7 @@ const PROGRAM = fileURLToPath(new URL(`./guardian-main${import.meta.url.slice(-3
  */
 const FLAGS = ['--max-semi-space-size=1']
 
-/**
- * A guardian that did not answer this many pings (10 s) counts as lost, because it could not keep a deadline either.
- */
+/** A guardian that misses this many pings (10 s) counts as lost, because a hung guardian cannot enforce deadlines. */
 const SILENT_PINGS_MAX = 20
 const PING_MS = 500
 /** Timeout for the guardian to exit. An idle guardian exits within milliseconds after its pipe closes. */
@@ -110,7 +108,7 @@ export class GuardianProcess {
     return this.commands.flushed()
   }
 
-  /** Whether everything sent so far has left this process. Then the guardian reads it even if this process dies. */
+  /** Whether all commands have been written to the pipe, from which the guardian can read them even if the node dies. */
   get isFlushed(): boolean {
     return this.commands.queuedBytes === 0
   }
@@ -155,7 +153,7 @@ export class GuardianProcess {
   }
 }
 
-/** @throws CodedError `exec.guardian_lost` when this machine has no capacity for a process. */
+/** @throws CodedError `exec.guardian_lost` if the process cannot be spawned. */
 async function spawnGuardian({ directory, owner, delegated }: GuardianProcessInit): Promise<GuardianChild> {
   const args = [directory, String(process.pid), ...(delegated === undefined ? [] : [delegated])]
   const child: GuardianChild = spawn(process.execPath, [...FLAGS, PROGRAM, ...args], {

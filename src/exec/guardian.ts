@@ -148,8 +148,8 @@ export class Guardian {
   }
 
   /**
-   * Old entries are removed here and not by a timer: a process can hang for days, and an entry costs nothing until
-   * another is added.
+   * Adds to `lingering`, and prunes the executions whose processes have exited. No timer prunes them, because a process can
+   * hang for days and stale entries are harmless.
    */
   private remember(execution: GuardedExecution): void {
     this.lingering.add(execution)

@@ -7,7 +7,7 @@ const POLL_MS_MAX = 32
 export class InputPump {
   private readonly input: CommandInput
   private readonly tell: (readBytes: number) => void
-  /** Pieces that are not in the pipe yet, the first one being written. */
+  /** Chunks that are not in the pipe yet. The first chunk is being written. */
   private readonly waiting: Uint8Array[] = []
   private isEnded = false
   private writtenBytes = 0

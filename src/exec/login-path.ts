@@ -1,6 +1,6 @@
 /**
  * Adds the folders of the account's login shell to the `PATH` of commands (ADR 0039). The shell runs once, and again when a profile
- * has changed or a program is missing, so that a task does not pay for it.
+ * has changed or a program is missing, so that tasks do not wait for a shell to start.
  */
 
 import { spawn } from 'node:child_process'
@@ -76,7 +76,7 @@ export class LoginPath {
     return this.probe?.isDue === false ? this.probe.due : undefined
   }
 
-  /** A script has not found a program, so the next command asks the shell again. */
+  /** Makes the next `refresh` rerun the login shell. Called when a script could not find a program. */
   markStale(): void {
     if (!this.hasFailed) this.stamp = undefined
   }

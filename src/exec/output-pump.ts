@@ -14,7 +14,7 @@ import { creditOf } from './protocol.ts'
  * one line at a time.
  */
 export class OutputPump {
-  /** Resolves when both pipes were read to their end, or were given up. */
+  /** Resolves when both pipes have reached EOF or were closed by `poll`. */
   readonly closed: Promise<void>
   private readonly pipes: readonly Readable[]
   private readonly send: (stream: OutputStream, bytes: Buffer) => void

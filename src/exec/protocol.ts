@@ -78,13 +78,13 @@ export const commandSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('guard-node'),
     killAt: bootMsSchema.optional(),
-    /** The function call that would be overdue. The next run of the node reports it. */
+    /** Names the function call with this deadline. If the node is killed, it logs the label at its next start. */
     label: z.string(),
   }),
   executionMessage('end', { graceMs: z.number().int().min(0) }),
   /** Sends INT. `end` with this grace period follows when the command has ended, or after `execInterruptMsMax`. */
   executionMessage('interrupt', { graceMs: z.number().int().min(0) }),
-  /** The reader took a piece of output, whose credit (`creditOf`) returns to the window. */
+  /** Returns flow-control credit after the node has consumed a chunk of output. */
   executionMessage('acknowledge', { credit: z.number().int().min(1) }),
   z.strictObject({ kind: z.literal('ping') }),
 ])
@@ -138,10 +138,7 @@ export const eventSchema = z.discriminatedUnion('kind', [
 export type GuardianEvent = z.output<typeof eventSchema>
 export type EndedEvent = z.output<typeof endedSchema>
 
-/**
- * The share of the window that a piece of output takes: its bytes, and a constant that bounds the number of tiny
- * pieces.
- */
+/** The flow-control credit that a chunk of output costs. The fixed overhead limits how many tiny chunks can be in flight. */
 export function creditOf(piece: Uint8Array): number {
   return piece.length + PIECE_OVERHEAD_BYTES
 }

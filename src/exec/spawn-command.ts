@@ -18,7 +18,7 @@ const OWN_ENVIRONMENT = { ...process.env }
 
 export interface SpawnedCommand extends StartedCommand {
   readonly identity: ProcessIdentity
-  /** Only where a control group is delegated to the node. */
+  /** Set only if systemd has delegated a cgroup to the node. */
   readonly controlGroup?: CommandCgroup
 }
 
@@ -33,7 +33,7 @@ export function spawnCommand(command: RunCommand, start: CommandStarter, delegat
   if (cwd !== undefined && !isFolder(cwd))
     throw spawnFailed(command, `its working directory ${cwd} does not exist`)
   if (argv[0] === '') throw spawnFailed(command, 'its name is empty')
-  // The system would cut the text at the null byte.
+  // exec takes C strings, which a null byte would silently truncate.
   if ([...argv, cwd, ...Object.entries(command.env).flat()].some((text) => text?.includes('\0')))
     throw spawnFailed(command, 'its arguments, environment or directory hold null bytes')
   const started =

@@ -59,7 +59,7 @@ export interface ProcessCriteria {
   readonly known?: readonly ProcessIdentity[]
   /** The caller has just started the leader, which makes the first searches cheaper. */
   readonly isNew?: boolean
-  /** Decides about each orphan without a mark. Absent when this process adopts no orphans. */
+  /** Attributes an orphan that has no marker variable. Absent unless this process is a subreaper. */
   readonly ownerOfOrphan?: (orphan: ProcessInfo) => OrphanOwner
 }
 
@@ -83,7 +83,7 @@ export interface ProcessScan {
 export class ProcessSearch {
   private readonly criteria: ProcessCriteria
   private readonly known = new Map<number, number>()
-  /** Result of the last scan. */
+  /** Whether the leader's process group belonged to the execution at the last scan. */
   private groupIsOurs = false
   private readonly newUntil: number
 
@@ -126,7 +126,7 @@ export class ProcessSearch {
     return [...(leader === undefined ? [] : [leader]), ...others].slice(0, LIMITS.execProcessesToldMax)
   }
 
-  /** @param round how often this was called before. */
+  /** @param round the number of earlier calls. */
   kill(found: readonly ProcessInfo[], round: number): void {
     this.criteria.controlGroup?.kill()
     const group = this.groupIsOurs ? this.criteria.leader?.pid : undefined
@@ -196,14 +196,13 @@ export function planKillSignals(
   ]
 }
 
-/** These rounds take 113 ms. SIGKILL must follow within the 250 ms between `killAt` and the end of the lease. */
+/**
+ * The number of kill rounds (113 ms in total) in which `sudo` is spared so that it can forward SIGTERM. SIGKILL must
+ * follow within the 250 ms between `killAt` and the end of the lease.
+ */
 const TERM_ROUNDS = 7
 
-/**
- * Kills until no process matches the criteria. @returns whether that is proven.
- *
- * @param first a scan that was just made, so that the first round can use it.
- */
+/** Kills matching processes until none is left. The first round reuses the scan `first`, if given. @returns whether termination is proven. */
 export async function endProcesses(search: ProcessSearch, first?: ProcessScan): Promise<boolean> {
   for (let round = 0; round < LIMITS.execKillRoundsMax; round++) {
     const { found, isTerminated } = (round === 0 ? first : undefined) ?? (await search.scan())

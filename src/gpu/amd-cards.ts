@@ -22,7 +22,7 @@ export function readKernelNumber(...path: readonly string[]): number | undefined
   return /^\d{1,15}$/.test(text) ? Number(text) : undefined
 }
 
-/** `card2` comes before `card10`. */
+/** Sorts numerically, so that `card2` comes before `card10`. */
 export function listMatchingEntries(folder: string, pattern: RegExp): readonly string[] {
   try {
     const names = readdirSync(folder).filter((name) => pattern.test(name))
@@ -66,7 +66,7 @@ export interface AmdCard {
   readonly folder: string | undefined
   /** `undefined`: ROCm cannot use the GPU. */
   readonly kfd: KfdNode | undefined
-  /** Its name in `ROCR_VISIBLE_DEVICES`. */
+  /** The value that selects this GPU in `ROCR_VISIBLE_DEVICES`. */
   readonly selector: string | undefined
   readonly isIntegrated: boolean
   /** The device files that a program must open. `undefined`: one of them is missing, or this account may not open it. */
@@ -141,12 +141,12 @@ function kfdNodes(root: string): readonly KfdNode[] {
   })
 }
 
-/** Only a discrete card has its own board and memory chips. Which of these files shows that depends on the card and the kernel. */
+/** A GPU counts as an APU if sysfs shows no board or memory chips for it. Several files are checked, because they vary by card and kernel. */
 const isApu = (folder: string): boolean =>
   !['board_info', 'mem_busy_percent'].some((name) => existsSync(join(folder, name))) &&
   ['', 'unknown'].includes(readKernelText(folder, 'mem_info_vram_vendor'))
 
-/** Most consumer cards leave `product_name` empty. */
+/** Falls back to libdrm's list of names, because most consumer cards leave `product_name` empty. */
 function nameOf(root: string, folder: string | undefined, pciId: string, kfd: KfdNode | undefined): string {
   const own = folder === undefined ? '' : readKernelText(folder, 'product_name')
   if (own !== '') return own.startsWith('AMD') ? own : `AMD ${own}`

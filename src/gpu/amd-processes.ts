@@ -75,7 +75,7 @@ export function drmClients(root: string): readonly DrmClient[] {
 
 const UNITS: Readonly<Record<string, number>> = { KiB: 1024, kB: 1024, MiB: 1024 ** 2 }
 
-/** Such as `544428 KiB`. */
+/** Converts a size such as `544428 KiB` to bytes. */
 export function parseKernelSize(text: string | undefined): number {
   const [, number = '0', unit = ''] = /^(\d{1,15})\s*(\w*)/.exec(text ?? '') ?? []
   return Number(number) * (UNITS[unit] ?? 1)

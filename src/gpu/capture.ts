@@ -73,7 +73,7 @@ export async function captureGpus(settings: {
   nvml.stop()
   amdgpu.stop()
   const aliases = new Aliases()
-  // The files that have blocked the probe would block this process too.
+  // If the AMD probe hung, its sysfs files are skipped, because reading them would hang this process too.
   const { files, links } = amd.state === 'silent' ? { files: [], links: [] } : readTree(root, aliases)
   return {
     format: 1,

@@ -18,9 +18,9 @@ import { ProbeProcess, type ProbeSource } from './probe-process.ts'
 
 const DEFAULT_LIBRARY = 'libnvidia-ml.so.1'
 const KERNEL_FOLDER = '/proc/driver/nvidia'
-/** Under WSL the driver is that of Windows, and only this device is visible. */
+/** WSL uses the Windows driver, whose only sign inside Linux is this device file. */
 const WSL_DEVICE = '/dev/dxg'
-/** A driver that cannot be used stays so until an installation or a reboot, so it is rarely asked again. */
+/** The retry interval for an unusable driver. It is long, because only an installation or a reboot fixes the driver. */
 const UNUSABLE_RETRY_MS = 30_000
 
 interface ProbeClientInit {
@@ -82,7 +82,7 @@ class ProbeClient {
     return this.driver.power()
   }
 
-  /** Closes the library, because an open one may keep the devices awake. The next poll opens it again. */
+  /** Stops an idle probe, because its open driver library may keep the GPUs awake. The next poll starts a new probe. */
   rest(): void {
     if (this.running !== undefined) return
     this.probe?.kill()

@@ -38,7 +38,7 @@ import { nvlinksOf, queryPciPaths } from './nvml-topology.ts'
 export interface NvmlSource {
   /** A path, or a name that the loader searches for. */
   readonly library: string
-  /** Folder in which the kernel module describes itself. */
+  /** The folder of NVIDIA's kernel module in /proc. */
   readonly kernelFolder: string
 }
 

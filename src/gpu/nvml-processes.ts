@@ -14,7 +14,10 @@ const ENTRY_BYTES: Readonly<Record<string, number>> = { '': 16, _v2: 24, _v3: 24
  * header.
  */
 const LONGER_ENTRY_BYTES = 32
-/** No driver writes this byte by chance: pids are far smaller, and an unknown amount of memory is all ones. */
+/**
+ * The fill byte that marks unwritten parts of the buffer. Real entries never consist of it: pids are far smaller, and
+ * unknown memory is all ones.
+ */
 const UNTOUCHED = 0xa5
 /** `NVML_VALUE_NOT_AVAILABLE` */
 const NOT_AVAILABLE = 0xffff_ffff_ffff_ffffn

@@ -6,7 +6,7 @@ import type { NvmlSource } from './nvml-driver.ts'
 
 /** `.ts` in the repository, `.js` in the package. */
 const PROGRAM = fileURLToPath(new URL(`./probe-main${import.meta.url.slice(-3)}`, import.meta.url))
-/** The probe keeps no data between two polls. */
+/** A small heap is enough, because the probe accumulates no data. */
 const SMALL_HEAP = ['--max-semi-space-size=1', '--max-old-space-size=64']
 
 export type ProbeSource = NvmlSource | { readonly amdRoot: string }

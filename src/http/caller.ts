@@ -10,7 +10,6 @@ const caller = (...groups: readonly RouteGroup[]): Caller => ({
   groups: new Set<RouteGroup>(['open', ...groups]),
 })
 
-/** The caller for each role. */
 export const CALLERS = {
   nobody: caller(),
   mesh: caller('worker', 'deliver', 'admin'),

@@ -65,7 +65,7 @@ interface Running {
 
 class HttpFacade implements Facade {
   private readonly parts: FacadeParts
-  /** By address. */
+  /** Keyed by listen address. */
   private readonly running = new Map<string, Running>()
   private readonly shared: Pick<ListenerParts, 'authentication' | 'rateLimit' | 'budget' | 'connections'>
 

@@ -1,4 +1,4 @@
-/** What the routes for new machines have in common: a schema checks their JSON, and errors are sent as an `ErrorBody`. */
+/** Helpers for the routes that joining machines use: a schema checks the JSON body, and errors are sent as an `ErrorBody`. */
 import type { z } from 'zod'
 import { CodedError, type Logger, toCodedError } from '../base/index.ts'
 import type { ErrorBody } from '../contract/index.ts'

@@ -12,7 +12,7 @@
 import { LIMITS } from '../base/index.ts'
 import { type Field, FLOAT_MAX, type ObjectShape, type Shape, type ValueOf } from '../contract/index.ts'
 
-/** What is wrong with a body. `detail` gives the position and the problem in ASCII, and never quotes the body. */
+/** A parse error. `detail` gives the position and the problem in ASCII, and never quotes the body. */
 interface JsonFault {
   readonly kind: 'notJson' | 'wrongShape'
   readonly detail: string

@@ -31,7 +31,7 @@ export interface ListenerParts extends HttpCallParts {
 }
 
 const REQUEST_ID = 'x-request-id'
-/** Node accepts other characters in a header that it receives, but refuses to send them. */
+/** The characters that Node can send in a header. A received request id may contain others, and is then not echoed. */
 const HEADER_TEXT = /^[\t\x20-\x7e\x80-\xff]*$/
 /** Responses of at least this size count against the memory budget for bodies until the client has read them. */
 const LARGE_ANSWER_CHARS = 64 * 1024
@@ -99,7 +99,7 @@ export class Listener {
   /** Charges a large response to the memory budget until the client has read it. */
   private chargeToBudget(reply: Reply, response: ServerResponse): Reply {
     const chars = reply.body?.length ?? 0
-    // After `close`, nothing would give the budget back.
+    // A closed response emits no further `close` event, so its share of the budget would never be released.
     if (chars < LARGE_ANSWER_CHARS || response.closed) return reply
     if (!this.parts.budget.take(chars)) return refusalReply(REFUSALS.notNow)
     response.once('close', () => this.parts.budget.giveBack(chars))

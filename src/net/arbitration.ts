@@ -2,7 +2,7 @@
  * Decides which connection of a pair is used when there are several. Pure.
  *
  * Two peers that dial each other at once get two connections (js-libp2p issue 2714). And a peer that restarts dials
- * while the other side still believes in the old connection. If each side chose for itself, both could end up with a
+ * while the other side still considers the old connection open. If each side chose for itself, both could end up with a
  * connection that the other has closed. So one side chooses: the one with the lower peer id. It opens its streams only
  * on the connection that it chose, and the other side uses the connection on which those streams appear.
  *

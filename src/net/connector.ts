@@ -58,7 +58,7 @@ export class Connector {
   private readonly targets = new Map<PeerId, Target>()
   /** `undefined` means that all targets are neighbours. */
   private neighbours: ReadonlySet<PeerId> | undefined
-  /** Until when this node wants a connection to the peer, whether or not there is one. */
+  /** For each peer, the time until which this node keeps or dials a connection to it. */
   private readonly wanted = new Map<PeerId, BootMs>()
   private isRunning = false
 

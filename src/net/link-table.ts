@@ -28,7 +28,6 @@ interface LinkTableInit
   readonly onGone: (peer: PeerId, last: LastLink) => void
 }
 
-/** Describes the last connection to a peer. */
 export interface LastLink {
   /** How long the connection lasted after it was confirmed; 0 if it was never confirmed. */
   readonly livedMs: number
@@ -41,7 +40,7 @@ interface Entry {
   connectedAt: BootMs | undefined
 }
 
-/** A connection that the other side may still choose. */
+/** An open connection that waits for the peer with the lower id to select it (`arbitration.ts`). */
 interface Waiting {
   readonly connection: Connection
   readonly timer: NodeJS.Timeout
@@ -51,7 +50,7 @@ export class LinkTable {
   readonly abuse: AbuseLedger
   private readonly init: LinkTableInit
   private readonly entries = new Map<PeerId, Entry>()
-  /** Links that take over from a working one as soon as they are confirmed. */
+  /** New links, each of which replaces its peer's current link once it is confirmed. */
   private readonly successors = new Map<PeerId, Entry>()
   private readonly waiting = new Map<PeerId, Waiting[]>()
   private readonly windows = new Map<string, ReceiveWindow>()

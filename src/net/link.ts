@@ -40,7 +40,7 @@ export class Link {
   readonly turns = new WriteScheduler()
   /** The number of `LinkMonitor` checks since the last message of our protocols in either direction. */
   idlePolls = 0
-  /** The peer is suspected, and no message has arrived since. */
+  /** True if no message has arrived since the failure detector began to suspect the peer. */
   isSilent = false
   private readonly deps: LinkDeps
   private readonly outbound = new Map<Protocol, OutboundStream>()

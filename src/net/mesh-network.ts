@@ -91,7 +91,7 @@ export class MeshNetwork {
     return this.stats.values
   }
 
-  /** What this node has sent and received since its start, by protocol. */
+  /** The messages and bytes sent and received since the start, by protocol. */
   get traffic(): Readonly<Record<Protocol | 'gossip' | 'streams', Partial<Traffic>>> {
     const { traffic, byteStreams, values } = this.stats
     const { bytesSent, bytesReceived } = byteStreams
@@ -222,7 +222,7 @@ export class MeshNetwork {
     this.links.giveUp(peer)
   }
 
-  /** Replaces the connection to a suspected neighbour, if it stays silent and a new one can be made. */
+  /** Called when a neighbour is suspected to have failed. Unless a message arrives soon, a replacement connection is dialled. */
   doubt(peer: PeerId): void {
     if (this.connector.isNeighbour(peer)) this.nearerPaths.doubt(this.links.connectedTo(peer))
   }

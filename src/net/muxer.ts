@@ -9,7 +9,7 @@
  * *Window updates.* The same version sends a window update for every data frame that it has read, however small. That
  * is half of all frames, and each has to be encrypted and written, and wakes the peer. Here a stream sends an update when
  * half of its window is used, and doubles the window up to the package's maximum. The credit of our own protocols limits
- * what is under way.
+ * the data in flight.
  */
 import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'

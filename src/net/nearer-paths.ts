@@ -43,7 +43,7 @@ interface NearerPathsInit {
 interface Tries {
   count: number
   nextAt: BootMs
-  /** Until then the address in use is not dialled again. */
+  /** The earliest time at which the current connection's own address may be redialled. */
   waitsUntil?: BootMs
 }
 

@@ -14,10 +14,7 @@ export interface NetSettings {
   readonly handshakeTimeoutMs: number
   /** Overall timeout for dialling all addresses of a peer. */
   readonly dialTimeoutMs: number
-  /**
-   * A connection is closed if the other side does not confirm it within this time, because it has refused this node or
-   * hangs.
-   */
+  /** A connection is closed if the peer does not confirm it within this time. Such a peer has refused this node, or hangs. */
   readonly confirmTimeoutMs: number
   /** Two connections between the same peers that open within this time count as a simultaneous dial. */
   readonly simultaneousMs: number

@@ -33,7 +33,7 @@ export interface AddressProbeResult {
 
 const HELLO = '/multistream/1.0.0'
 const NO = 'na'
-/** With its line feed, the longest proposal that multistream-select accepts. */
+/** The longest protocol name that multistream-select accepts: 1024 bytes including the line feed. */
 const PROPOSAL = `/populi/doctor/${'-'.repeat(1008)}`
 /** This many proposals fill at least two packets at any common MTU, however TCP segments them. */
 const PROPOSALS = 4

@@ -8,7 +8,7 @@
  * batch could vanish *under* later ones that were synced. A change that need not be durable at once (`defer`) waits in
  * memory and joins the next batch at no extra cost.
  *
- * The high-water mark follows each batch and delays none. Once it cannot be kept, nothing more is written either. After
+ * The high-water mark follows each batch and delays none. If writing the mark fails, no further batch is written. After
  * a failed write the contents of the disk are unknown, so every later write is refused with the same error. A full disk
  * does not make a write fail: the engine waits for space.
  */

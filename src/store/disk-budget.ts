@@ -47,7 +47,7 @@ export class DiskBudget {
     this.init = init
   }
 
-  /** Observes the disk that holds the folder `path`. */
+  /** Creates the budget for the disk that holds the folder `path`. */
   static of(path: string, onFull?: DiskBudgetInit['onFull']): DiskBudget {
     return new DiskBudget({ path, measure: () => spaceOf(path), onFull })
   }
@@ -101,7 +101,7 @@ export class DiskBudget {
     }
   }
 
-  /** The node stops: a write that finds no space fails from now on. */
+  /** Makes writes on a full disk fail instead of waiting. Called at shutdown. */
   stopWaiting(): void {
     this.isClosing = true
   }

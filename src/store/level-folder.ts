@@ -74,7 +74,7 @@ export async function sumFileSizes(path: string): Promise<number> {
   return bytes
 }
 
-/** The tables to read, and the length that each of them must have. */
+/** The table files to read, each with its expected size. */
 function tablesOf(
   manifest: Manifest | undefined,
   names: readonly string[],

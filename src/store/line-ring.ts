@@ -32,7 +32,7 @@ interface LineRingInit {
   readonly name: string
   /** The minimum number of lines that are kept. */
   readonly linesMax: number
-  /** Receives a text about each part that could not be read. */
+  /** Called with a description of each unreadable file, and of damaged lines. */
   readonly onDamage: (what: string) => void
 }
 

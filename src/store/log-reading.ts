@@ -62,12 +62,12 @@ interface RawRun {
   readonly value: Uint8Array
 }
 
-/** Visits every sound entry after the base in order. Each damaged or missing entry is reported as damage. */
+/** Visits every valid entry after the base in order. Each damaged or missing entry is reported as damage. */
 export async function readEntries(source: RecordSource, reading: LogReading): Promise<void> {
   const { path } = source
   const { expected, onDamage } = reading
   const walk = new LogWalk(path, reading)
-  /** A run waits here until the next one is seen, because only then its end is known. */
+  /** The previous run. It is processed one step late, because its end is known only from the next run's key. */
   let waiting: RawRun | undefined
   await source.scan(SECTION_KEY_PREFIX.entries, (key, value) => {
     const first = parseEntryKey(key)

@@ -64,9 +64,9 @@ const baseSchema = z.strictObject({
 const KINDS = ['empty', 'command', 'configuration'] as const satisfies readonly EntryKind[]
 /** A run begins with the checksum of the previous run. */
 const CHECK_BYTES = 4
-/** Each entry begins with: term (8) · kind (1) … */
+/** The size of an entry's term (8) and kind (1). */
 const FIELDS_BYTES = 9
-/** … · length of the data (4) · data. */
+/** The size of an entry's header: term, kind, and the length of the data (4). */
 const ENTRY_BYTES = FIELDS_BYTES + 4
 
 /** Encodes consecutive entries as one checksummed record. CBOR is avoided because entries make up most of what a voter writes. */

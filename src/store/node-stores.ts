@@ -41,7 +41,7 @@ export interface NodeStores {
    * @throws CodedError `store.write_failed`, `limit.exceeded`; then no part of it was accepted.
    */
   installSnapshot(snapshot: SnapshotWrite): Promise<void>
-  /** The node stops: writes that wait for space on a full disk fail from now on. */
+  /** Makes writes on a full disk fail instead of waiting. Called at shutdown. */
   stopWaiting(): void
   /** Waits for the writes under way, writes the deferred changes, and closes the folder. */
   close(): Promise<void>
@@ -153,7 +153,7 @@ export async function openStoresOnEngine(engine: Engine, options: OpenOptions): 
   }
 }
 
-/** @throws CodedError `store.corrupt` when there should have been a store. */
+/** Initialises an empty database. @throws CodedError `store.corrupt` if `create` is false, or the high-water mark shows earlier writes. */
 async function begin(engine: Engine, { create }: OpenOptions): Promise<Ledger> {
   if (!create || (engine.mark.found ?? 0) > 0) throw corruptStoreError(engine.path, 'all records are missing')
   return await writeHead(engine)

@@ -187,7 +187,7 @@ export class OutputFolder implements OutputFiles {
     return this.made
   }
 
-  /** Files that were created during a sync share the next one. */
+  /** Fsyncs the folder. Callers that arrive during an fsync share the following fsync. */
   private syncNames(): Promise<void> {
     this.nextSync ??= this.syncing
       .catch(() => undefined)

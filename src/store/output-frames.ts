@@ -46,7 +46,7 @@ export function encodeFrames(printed: readonly StreamChunk[]): readonly Uint8Arr
 }
 
 /**
- * The frame that begins at `at`; `undefined` when there is no complete and sound one. Its chunk is a view of `bytes`.
+ * The frame that begins at `at`; `undefined` when there is no complete and valid one. Its chunk is a view of `bytes`.
  */
 export function decodeFrame(bytes: Buffer, at: number): StreamChunk | undefined {
   if (bytes.length < at + FRAME_HEADER_BYTES) return undefined

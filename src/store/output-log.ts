@@ -4,7 +4,7 @@
  * output is no longer needed, the oldest segment is removed. So no file is ever rewritten.
  *
  * The order of the files is the only index. The log remembers where a reader stopped, so the reader can continue there.
- * A reader that begins elsewhere reads the frame headers of one segment. A sound file ends where the next one begins. A
+ * A reader that begins elsewhere reads the frame headers of one segment. A valid file ends where the next one begins. A
  * frame that cannot be read costs the rest of its segment, and the reader notices the gap by the offsets of the pieces.
  * After missing output a new segment begins, and its name gives the offset.
  *
@@ -22,7 +22,7 @@ export interface OutputBounds {
   readonly logBytesMax: number
   /** The size of the files of all logs together. */
   readonly logsBytesMax: number
-  /** A file that has reached this size gets no more output. */
+  /** A new segment is started when the current one reaches this size. */
   readonly segmentBytes: number
 }
 

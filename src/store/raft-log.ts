@@ -41,7 +41,7 @@ const RUN_BYTES_MAX = 64 * KiB
 
 /** Records that replace the log from one index on. */
 interface Suffix {
-  /** The number of existing runs before that index. */
+  /** The number of existing runs that begin before the replaced suffix. */
   readonly kept: number
   readonly runs: readonly EntryRun[]
   readonly operations: readonly Operation[]

@@ -4,7 +4,7 @@ import { parseKeyName, SECTION_KEY_PREFIX, type Section } from './keyspace.ts'
 import type { Fingerprint } from './ledger.ts'
 import { type CheckedRecord, catchStoreDamage, corruptStoreError, type OnDamage, unseal } from './record.ts'
 
-/** What error messages call a record of each section. */
+/** The name of each section's records in error messages. */
 const NOUNS: Readonly<Record<Exclude<Section, 'entries'>, string>> = {
   hardState: 'hard state',
   base: 'base of the log',
@@ -18,7 +18,7 @@ const NOUNS: Readonly<Record<Exclude<Section, 'entries'>, string>> = {
 
 export type NamedSection = keyof typeof NOUNS
 
-/** Visits every sound record in ascending order of its name's bytes. Each damaged or missing record is reported. */
+/** Visits every valid record in ascending order of its name's bytes. Each damaged or missing record is reported. */
 export async function readSection(
   source: RecordSource,
   section: NamedSection,

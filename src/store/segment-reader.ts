@@ -6,9 +6,9 @@ import { decodeFrame, FRAME_HEADER_BYTES } from './output-frames.ts'
 
 export interface Segment {
   readonly name: string
-  /** Offset of its first byte. */
+  /** The offset of the segment's first byte in the task's output. */
   readonly begin: number
-  /** The size of the sound part of the file. */
+  /** The size of the file's valid frames. */
   bytes: number
 }
 

@@ -40,7 +40,7 @@ export class StateRecords implements StateStore {
     return state
   }
 
-  /** Includes every accepted commit. */
+  /** Includes deferred commits that are not on the disk yet. */
   get appliedIndex(): LogIndex {
     return this.index
   }

@@ -27,7 +27,7 @@ export interface StoreReport {
   readonly acknowledgedBatches?: number
   readonly log: LogReport
   readonly appliedIndex: LogIndex
-  /** The number of sound records. */
+  /** The number of valid records. */
   readonly records: Readonly<Record<'state' | 'submitterJournal' | 'workerJournal' | 'meta', number>>
   /** The store was rebuilt, and the node has not rejoined the Raft group yet. */
   readonly isRejoining: boolean
@@ -39,7 +39,7 @@ interface LogReport {
   /** Entries up to this index were compacted. */
   readonly baseIndex: LogIndex
   readonly baseTerm: Term
-  /** The number of sound entries after the base. */
+  /** The number of valid entries after the base. */
   readonly entries: number
   readonly lastIndex: LogIndex
   readonly term?: Term
@@ -83,7 +83,7 @@ export async function checkStores(path: string): Promise<StoreReport> {
   }
 }
 
-/** The sound records of a section. */
+/** The valid records of a section. */
 export async function readIntactRecords(
   snapshot: LevelSnapshot,
   section: NamedSection,

@@ -12,7 +12,7 @@ export interface ContainerPlan {
   readonly container: ContainerSpec
   readonly name: string
   readonly marks: Variables
-  /** The file with `splitVariables().plain`. As arguments, the values would be visible to every account. */
+  /** The file that holds `splitVariables().plain`. On the command line, the values would be visible to every account. */
   readonly envFile: string
   /** The name of a FIFO in the gate folder, from which a shell reads `splitVariables().piped`. */
   readonly pipe: string | undefined

@@ -198,7 +198,7 @@ export class ContainerExecution implements Execution {
     return { ...end, ...failure, quiet: end.quiet && isProven }
   }
 
-  /** The exit code of the client does not tell whether the command or the engine has failed. */
+  /** Finds out whether the command or the engine failed. The exit code of the engine's client does not distinguish the two. */
   private async failure(plan: ContainerPlan): Promise<Partial<ExecutionEnd>> {
     const { engine, call } = this.context
     const { image } = this.container

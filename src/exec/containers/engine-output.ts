@@ -25,7 +25,7 @@ export class PullProgress {
     for (const line of lines.map(cleaned)) if (/\w/.test(line)) this.read(line)
   }
 
-  /** Such as `1.2 GB of 3.4 GB`. Before and after the download, the newest line of the engine. */
+  /** The progress to display, such as `1.2 GB of 3.4 GB`. Before and after the download, this is the engine's last output line. */
   get line(): string {
     const sum = (field: 'bytes' | 'total'): number =>
       [...this.layers.values()].reduce((all, layer) => all + layer[field], 0)

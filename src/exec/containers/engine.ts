@@ -19,7 +19,7 @@ interface Answer {
   readonly stderr: string
 }
 
-/** Runs a program of an engine. Never rejects. */
+/** Runs an engine's CLI or a helper program. Never rejects. */
 export type EngineCall = (
   argv: readonly [string, ...string[]],
   timeoutMs: number,

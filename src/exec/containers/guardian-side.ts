@@ -1,4 +1,4 @@
-/** What the guardian does about containers: it finds their processes, and calls engines. */
+/** Container support in the guardian: finds the processes of containers, and calls engines. */
 import { text } from 'node:stream/consumers'
 import { innerPidOf, type ProcessInfo, readStatus, sendSignal } from '../../os/index.ts'
 import type { CommandStarter } from '../command-starter.ts'
@@ -39,7 +39,7 @@ export class CommandContainers {
     return groups
   }
 
-  /** @returns whether no engine can start the container any more. */
+  /** @returns true if the engine can no longer start the container. */
   closeGate(): boolean {
     const { client } = this.command
     return !client?.isOwn || closeGate(this.directory, client.name)
@@ -62,7 +62,7 @@ export class CommandContainers {
   }
 }
 
-/** The process groups of the program in a container. Process 1 is left out, because it would pass a signal on a second time. */
+/** The process groups of the program in a container. PID 1 is omitted: it forwards signals, so the program would get each one twice. */
 function innerGroupsOf(found: readonly ProcessInfo[]): readonly number[] {
   const inner = found.filter(({ pid }) => (innerPidOf(pid) ?? 1) !== 1)
   const pids = new Set(inner.map(({ pid }) => pid))

@@ -7,7 +7,7 @@ import type { Engine, EngineCall } from './engine.ts'
 import { extractEngineError, isUnknownImage, PullProgress, pullFailure } from './engine-output.ts'
 
 const REPORT_MS = 500
-/** Wide enough for a progress bar with its numbers. */
+/** The terminal of a pull must be wide enough for the engine's progress bar and byte counts. */
 const TERMINAL = { columns: 200, rows: 200, streams: ['stdout', 'stderr'] } as const
 
 type Report = (pull: { image: string; engine: string; line: string }) => void
@@ -15,7 +15,7 @@ type Report = (pull: { image: string; engine: string; line: string }) => void
 interface ImagesInit {
   readonly engine: () => Engine | undefined
   readonly call: EngineCall
-  /** Under the guardian, so that a pull ends with the node. */
+  /** Runs a pull under the guardian, so that the pull cannot outlive the node. */
   readonly run: (spec: ExecutionSpec, reader: OutputReader) => Execution
 }
 

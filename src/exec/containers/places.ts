@@ -32,7 +32,7 @@ export const containerStateFolder = (directory: string, name: string): string =>
 export const gateOf = (directory: string, name: string): string =>
   join(containerStateFolder(directory, name), 'gate')
 
-/** The part of the gate's path that the kernel shows on every file system. */
+/** The text that identifies a gate in a process's mount table. The rest of the path shown there depends on the file system. */
 export const gateMarkOf = (name: string): string => `/${name}/gate`
 
 /** @returns whether the gate is gone. */

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 
 const POLL_MS = 10
 
-/** Waits until the shell opens the pipe, or the gate is gone. */
+/** Writes `text` once the container's shell opens the pipe. Gives up if the pipe is deleted or `ended` aborts. */
 export async function writeToNamedPipe(path: string, text: string, ended: AbortSignal): Promise<void> {
   while (!ended.aborted) {
     try {

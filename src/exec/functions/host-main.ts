@@ -21,7 +21,7 @@ const loading = load()
 let underWay: AbortController | undefined
 let isLeaving = false
 
-/** An error here becomes the result of the first call. */
+/** Imports the handler. A load error is returned, and becomes the result of the first call. */
 async function load(): Promise<FunctionHandler | CodedError> {
   try {
     const loaded: { readonly default?: unknown } = await import(moduleUrl)

@@ -14,10 +14,7 @@ export interface CallHost {
   end(reason: string): void
 }
 
-/**
- * A host is reused only if its deadline is further away than this. Closer to it, the guardian may already be ending the
- * host.
- */
+/** A host is reused only if at least this much time remains until its deadline. With less, the guardian may already be stopping the host. */
 const REUSE_MARGIN_MS = 100
 
 export class ModuleCall implements Execution {
@@ -65,7 +62,6 @@ export class ModuleCall implements Execution {
     this.host = host
   }
 
-  /** The host has received the call. */
   hostReceived(pid: number): void {
     this.start.resolve({ pid })
   }

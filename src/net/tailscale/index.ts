@@ -28,7 +28,7 @@ const HOST = 'local-tailscaled.sock'
 
 export interface TailnetMachine {
   readonly hostName: string
-  /** Its name in MagicDNS, such as `desk.tail1234.ts.net`. Empty without one. */
+  /** The MagicDNS name, such as `desk.tail1234.ts.net`, or an empty string. */
   readonly dnsName: string
   readonly addresses: readonly string[]
   readonly userId: number | undefined
@@ -64,10 +64,10 @@ const machineSchema = z.object({
   /** Another machine of the tailnet that forwards the packets, which is about as fast as a direct path. */
   PeerRelay: text,
   Relay: text,
-  /** Whether there was traffic in the last minutes. Without any, Tailscale looks for no direct path. */
+  /** Whether there was traffic in the last minutes. Tailscale seeks a direct path only to active peers. */
   Active: z.boolean().nullish(),
   ShareeNode: z.boolean().nullish(),
-  /** Only rented exit nodes have one. */
+  /** Set only for rented exit nodes. */
   Location: z.unknown().optional(),
 })
 const statusSchema = z.object({
