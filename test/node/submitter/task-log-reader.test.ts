@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
 import { expect, test } from 'vitest'
 import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
@@ -198,13 +197,14 @@ test('a node that stops says so to those who follow', async () => {
 
 test('with --follow: a thousand changes of the task leave no promises behind', async () => {
   const task = new Task()
-  const reading = read(await newLog(), { follow: true, tail: undefined }, task)
   const before = queryObjects(Promise, { format: 'count' })
-  for (let change = 0; change < 1000; change++) {
-    await setImmediate()
-    task.tell()
+  let changes = 0
+  let added = 0
+  task.nextChange = async () => {
+    if (++changes < 1000) return
+    added = queryObjects(Promise, { format: 'count' }) - before
+    task.end()
   }
-  expect(queryObjects(Promise, { format: 'count' }) - before).toBeLessThan(500)
-  task.end()
-  await reading
+  await read(await newLog(), { follow: true, tail: undefined }, task)
+  expect(added).toBeLessThan(500)
 })
