@@ -28,16 +28,16 @@ const end = z.object({
 const copyRequestSchema = z.object({ from: end, to: end })
 export type CopyRequestView = z.infer<typeof copyRequestSchema>
 
-const moved = { files: count, bytes: count }
+const size = { files: count, bytes: count }
 
 const copyNoticeSchema = z.discriminatedUnion('type', [
-  z.object({ type: z.literal('progress'), ...moved, filesTotal: count, bytesTotal: count }),
+  z.object({ type: z.literal('progress'), ...size, filesTotal: count, bytesTotal: count }),
   /** The node cannot be reached. The copy goes on when it is back. */
   z.object({ type: z.literal('waiting'), node: nodeIdField }),
   /** The last notice: the amount that was transferred, and the destination. */
   z.object({
     type: z.literal('copied'),
-    ...moved,
+    ...size,
     from: nodeIdField,
     to: nodeIdField,
     path: text,
@@ -56,8 +56,6 @@ const keptRequestSchema = z.object({
   deletes: z.boolean(),
 })
 export type KeptRequest = z.infer<typeof keptRequestSchema>
-
-const size = { files: count, bytes: count }
 
 /** Times are given as durations, because the clocks of two machines differ. */
 export const keptSchema = z.object({

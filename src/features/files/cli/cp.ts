@@ -26,11 +26,8 @@ export function addCp(cli: Cli, program: Command): void {
       const target = paths.at(-1) ?? ''
       if (target === '' || target === '-') throw refused('target', target, 'a path, such as . or attic:')
       const to = endOf(cli.io, target)
-      await copyAll(
-        cli,
-        sources,
-        sources.length === 1 || /(^|\/)$/.test(to.path) ? to : { ...to, path: `${to.path}/` },
-      )
+      const needsSlash = sources.length !== 1 && !/(^|\/)$/.test(to.path)
+      await copyAll(cli, sources, needsSlash ? { ...to, path: `${to.path}/` } : to)
     },
   })
     .argument('<source>', 'a path here, NODE:PATH or TASK:PATH; a name with a colon here is written ./a:b')

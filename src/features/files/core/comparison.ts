@@ -36,7 +36,6 @@ export function compareFolder(
   placed: (path: string) => PlacedFile | undefined,
 ): FolderChanges {
   const there = new Map(found.map((entry) => [entry.path, entry]))
-  const remove: Entry[] = []
   const folders: (Entry & { kind: 'folder' })[] = []
   const links: (Entry & { kind: 'link' })[] = []
   const files: WantedFile[] = []
@@ -54,8 +53,7 @@ export function compareFolder(
       unchanged.push({ index, present: old })
     else files.push({ index, entry, present: old?.kind === 'file' ? old : undefined })
   }
-  for (const entry of there.values()) remove.push(entry)
-  return { remove: remove.reverse(), folders, links, files, unchanged }
+  return { remove: [...there.values()].reverse(), folders, links, files, unchanged }
 }
 
 export const isUnchanged = (entry: FileEntry, old: Stamps, placed: PlacedFile | undefined): boolean =>

@@ -11,7 +11,7 @@ const KIND = { folder: 0, file: 1, link: 2 } as const
 const KIND_BITS = 3
 const EXECUTABLE = 4
 const FRESH = 8
-/** Version 0.2 ignores these two. */
+/** Version 0.2 ignores the flags `PRIVATE` and `OPTIONAL`. */
 const PRIVATE = 16
 const OPTIONAL = 32
 const NUMBERS = 4

@@ -87,7 +87,7 @@ export const KEEPER_LABEL = 'keeper-1'
 
 const NAME_BYTES_MAX = 255
 
-/** Files with such names are uploaded only on request. */
+/** Conflict files (see `conflictName`) are uploaded only on request. */
 export const isConflictName = (name: string): boolean => name.includes('.from-') && ORIGIN.test(name)
 
 /** A conflicting result is saved beside the user's file, with its origin in the name: `notes.from-attic-98.md`. `count` starts at 1. */

@@ -146,13 +146,10 @@ class IncomingCopy {
       () => void transport.want(this.source, KEEP_CONNECTED_MS),
     )
     try {
-      for (;;) {
-        const copied = await this.attempt()
-        if (copied === undefined) continue
-        const { files, bytes, ...rest } = copied
-        this.state = { ...this.state, isWaiting: false, copied: { files, bytes }, ...rest }
-        return
-      }
+      let copied: CopySummary | undefined
+      while (copied === undefined) copied = await this.attempt()
+      const { files, bytes, ...rest } = copied
+      this.state = { ...this.state, isWaiting: false, copied: { files, bytes }, ...rest }
     } catch (thrown) {
       const { reason } = this.ending.signal
       const { code, message, hint } = (reason instanceof CodedError ? reason : toCodedError(thrown)).toShape()
@@ -170,23 +167,20 @@ class IncomingCopy {
   /** @returns `undefined` when the connection was lost, and another attempt follows. */
   private async attempt(): Promise<CopySummary | undefined> {
     const { signal } = this.ending
-    const { client, scheduler, transport, nameOf } = this.init
+    const { client, disk, scheduler, transport, nameOf } = this.init
     try {
       if (this.source !== transport.self && !transport.canReach(this.source))
         throw new CodedError('net.peer_unreachable', { peer: nameOf(this.source) })
       const { from, name = '', isFolder = false } = await askForPath(this.init, this.source, this.tree)
       const { path, to } = this.job
       requireMatchingSourceName(path, name)
-      const place = this.state.place ?? (await this.place(name, isFolder))
+      const place =
+        this.state.place ?? (await disk.placeOfCopy(to, { name, isFolder }, nameOf(transport.self)))
       this.state = { ...this.state, place }
       signal.throwIfAborted()
       const source = `${this.source} ${path.replace(/^~\/|\/+$/g, '')}`
-      const request = {
-        from,
-        to: place,
-        source,
-        mustRenew: isFolder && updatesTargetInPlace(to, place, name),
-      }
+      const mustRenew = isFolder && updatesTargetInPlace(to, place, name)
+      const request = { from, to: place, source, mustRenew }
       return await client.copy(request, (progress) => this.hear(progress), signal)
     } catch (thrown) {
       const error = toCodedError(thrown)
@@ -202,11 +196,6 @@ class IncomingCopy {
     })
     signal.throwIfAborted()
     return undefined
-  }
-
-  private place(name: string, isFolder: boolean): Promise<string> {
-    const { disk, nameOf, transport } = this.init
-    return disk.placeOfCopy(this.job.to, { name, isFolder }, nameOf(transport.self))
   }
 
   private hear(progress: Progress): void {

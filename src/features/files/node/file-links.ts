@@ -1,8 +1,9 @@
-/** Where the files process of another node can be reached. */
+/** Asks other nodes to serve and release trees of files, and finds the addresses of their files processes. */
 
 import { CodedError, type PeerId } from '../../../base/index.ts'
 import type { Transport } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
+import type { FilesProgress } from '../../../task/index.ts'
 import type { ServedTreeAccess, TransferSource } from '../process/index.ts'
 import type { FileTunnels } from './file-tunnels.ts'
 import { RELEASE, SERVE, type ServeAnswer, type TreeRequest } from './messages.ts'
@@ -11,6 +12,8 @@ const LOOPBACK = '127.0.0.1'
 /** The other node may have to start its files process, and to read a large folder. */
 const SERVE_TIMEOUT_MS = 60_000
 const RELEASE_TIMEOUT_MS = 5000
+
+export type ReportProgress = (progress: FilesProgress) => void
 
 export interface FileLinks {
   readonly rpc: Rpc
@@ -33,12 +36,8 @@ export async function askForPath(
   peer: PeerId,
   tree: TreeRequest,
 ): Promise<{ from: TransferSource } & Omit<ServeAnswer, keyof ServedTreeAccess>> {
-  const { name, isFolder, warnings, resumes, ...served } = await links.rpc.request(
-    peer,
-    SERVE,
-    tree,
-    SERVE_TIMEOUT_MS,
-  )
+  const answer = await links.rpc.request(peer, SERVE, tree, SERVE_TIMEOUT_MS)
+  const { name, isFolder, warnings, resumes, ...served } = answer
   return { from: await resolveTransferSource(links, peer, served), name, isFolder, warnings, resumes }
 }
 

@@ -19,13 +19,12 @@ import {
   attemptLabel,
   type DownloadState,
   type EarlierAttempt,
-  type FilesProgress,
   filesOf,
   isFinal,
   isGroupRankWork,
   type TaskRecord,
 } from '../../../task/index.ts'
-import { areNested } from '../core/index.ts'
+import { areNested, isAtOrBelow } from '../core/index.ts'
 import type {
   FilesClient,
   GitState,
@@ -33,7 +32,14 @@ import type {
   ScanSummary,
   TransferSource,
 } from '../process/index.ts'
-import { askForFiles, dropFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
+import {
+  askForFiles,
+  dropFiles,
+  type FileLinks,
+  isLostLink,
+  type ReportProgress,
+  releaseFiles,
+} from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 
 /** Ten minutes of retries. */
@@ -51,7 +57,7 @@ interface HomeFilesInit extends FileLinks {
   /** @throws CodedError `task.unknown` */
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
-  /** See `CheckpointFetcher`. */
+  /** Fetches the complete checkpoints of the last ended attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
 
@@ -174,18 +180,9 @@ export class SubmitterFiles implements ResultDownloads {
     const { path, also = [], keep, after } = folder
     const checkpoint = filesOf(work)?.checkpoint
     const alsoIfThere = checkpoint === undefined ? also : [...also, checkpoint]
-    return (
-      await this.init.client.scan({
-        task,
-        folder: path,
-        also: [],
-        alsoIfThere,
-        keep,
-        after,
-        followsEdits: true,
-        startsAtOnce: true,
-      })
-    ).git
+    const request = { task, folder: path, also: [], alsoIfThere, keep, after }
+    const { git } = await this.init.client.scan({ ...request, followsEdits: true, startsAtOnce: true })
+    return git
   }
 
   ended({ taskId: task, partOf, folder }: TaskRecord): void {
@@ -197,11 +194,7 @@ export class SubmitterFiles implements ResultDownloads {
     this.init.scheduler.after(DOWNLOAD_RETRY_MS, callback)
   }
 
-  async bringHome(
-    record: TaskRecord,
-    report: (progress: FilesProgress) => void,
-    of?: EarlierAttempt,
-  ): Promise<DownloadState> {
+  async bringHome(record: TaskRecord, report: ReportProgress, of?: EarlierAttempt): Promise<DownloadState> {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const execution = resultsIdOf(record, attempt)
     const from = await askForFiles(this.init, attempt.peer, { kind: 'held', execution })
@@ -218,10 +211,7 @@ export class SubmitterFiles implements ResultDownloads {
     return { ...(await this.init.client.bringHome(request, report)), state: 'home' }
   }
 
-  async bringSoFar(
-    record: TaskRecord,
-    report: (progress: FilesProgress) => void,
-  ): Promise<DownloadState | undefined> {
+  async bringSoFar(record: TaskRecord, report: ReportProgress): Promise<DownloadState | undefined> {
     const attempt = present(record.attempt, 'the attempt of a task that has started')
     const { peer, nodeId: node } = attempt
     if (this.init.lacksLiveResults(peer)) {
@@ -235,13 +225,8 @@ export class SubmitterFiles implements ResultDownloads {
     if (from === undefined) return undefined
     // A pool fetches files after each call has ended, so they are final results rather than interim ones.
     const isInterim = record.folder?.snapshot === undefined
-    const request = {
-      ...originOf(record, attempt),
-      execution,
-      from,
-      deletes: !isInterim && record.folder?.deletes === true,
-      isInterim,
-    }
+    const deletes = !isInterim && record.folder?.deletes === true
+    const request = { ...originOf(record, attempt), execution, from, deletes, isInterim }
     try {
       return { ...(await this.init.client.bringHome(request, report)), state: 'home' }
     } finally {
@@ -344,7 +329,7 @@ function startOf([program = '']: readonly string[], { inside = '' }: Folder): st
 
 /** @throws CodedError `files.of_this_machine`, `files.stays_here` when the command needs something that is not uploaded. */
 function requireStart(needed: string, { inside: start = '', setup }: Folder, { leftOut }: ScanSummary): void {
-  const stays = leftOut.find(({ path }) => needed === path || needed.startsWith(`${path}/`))
+  const stays = leftOut.find(({ path }) => isAtOrBelow(needed, path))
   // The path may exist on the worker: a setup can create a virtual environment, and an earlier command a cache or a kept path.
   const isMade = stays?.because === 'machine' && (setup !== undefined || stays.by !== undefined)
   if (stays === undefined || isMade) return

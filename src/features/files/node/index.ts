@@ -83,12 +83,12 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     },
     ask: async (name) => (await kept.ask({ on: name, deletes: false })).roomBytes,
   }
-  const keeper = new CheckpointFetcher({ ...parts, unfinished: () => submitter.unfinished() })
+  const checkpoints = new CheckpointFetcher({ ...parts, unfinished: () => submitter.unfinished() })
   const home = new SubmitterFiles({
     ...parts,
     taskIds: unpredictableTaskIds,
     freeSpaces,
-    catchUp: keeper.catchUp,
+    catchUp: checkpoints.catchUp,
   })
   const keeperFiles = new KeeperFiles(parts)
   const offered = (): readonly TaskId[] => [...keeperFiles.offered().keys()]
@@ -115,7 +115,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     return host.control.as('node', FILES_CALLS).taskPath(id, { path, use })
   }
   const copies = new CopyCoordinator({ ...parts, paths, inTask })
-  serveTaskFiles(host, { ...parts, paths, catchUp: keeper.catchUp }, taskFiles, keeperFiles)
+  serveTaskFiles(host, { ...parts, paths, catchUp: checkpoints.catchUp }, taskFiles, keeperFiles)
   return {
     handlers: {
       copy: (...asked) => copies.run(...asked),
@@ -138,7 +138,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
       ),
     recordFields: () => ({ files_room_bytes: kept.roomBytes }),
     onWorkStop: () => {
-      for (const part of [tunnels, keeper, jobs, paths]) part.stop()
+      for (const part of [tunnels, checkpoints, jobs, paths]) part.stop()
       scheduler.end()
     },
   }
@@ -211,10 +211,10 @@ async function results(
     'home'
   const isArray = task.record.array !== undefined && task.record.folder !== undefined
   const homes: DownloadState[] = []
-  for (const { resultDownload } of isArray ? members.filter(hasFiles) : [whole])
-    homes.push(
-      ...[(await (does === 'get' ? resultDownload.get(attempt) : resultDownload.drop(attempt))) ?? []].flat(),
-    )
+  for (const { resultDownload } of isArray ? members.filter(hasFiles) : [whole]) {
+    const state = await (does === 'get' ? resultDownload.get(attempt) : resultDownload.drop(attempt))
+    homes.push(...[state ?? []].flat())
+  }
   const home = homes.length === 0 ? undefined : homes.reduce(sumDownloads)
   const view = taskView(task.record)
   return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view

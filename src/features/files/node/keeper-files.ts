@@ -9,13 +9,13 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import { workspaceIdOf } from '../../../node/index.ts'
-import { type DownloadState, type FilesProgress, sumDownloads } from '../../../task/index.ts'
+import { type DownloadState, sumDownloads } from '../../../task/index.ts'
 import { KEEPER_LABEL } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import { askForFiles, dropFiles, type FileLinks, releaseFiles } from './file-links.ts'
+import { askForFiles, dropFiles, type FileLinks, type ReportProgress, releaseFiles } from './file-links.ts'
 import { workspaceOf } from './worker-files.ts'
 
-/** Results that keep arriving are left to the next download. */
+/** Limits the rounds of one download from a keeper of version 0.3. Later results wait for the next download. */
 const ROUNDS_MAX = 3
 
 interface Upload {
@@ -35,7 +35,7 @@ export class KeeperFiles {
   offered: () => ReadonlyMap<TaskId, PeerId> = () => new Map()
   /** The tasks whose results may still come from a keeper. */
   handed: () => readonly TaskId[] = () => []
-  /** See `TaskInputs`. */
+  /** Downloads the folder's results from keepers. @returns the tasks whose keeper is unreachable. */
   catchUp: (folder: string) => Promise<readonly string[]> = async () => []
   /** The ids of the folder copies that are receiving an upload. */
   readonly updating = new Set<string>()
@@ -47,22 +47,19 @@ export class KeeperFiles {
   /** Runs on the keeper. `use` gets the copy's folder, which is not deleted until the promise of `use` has settled. */
   async receive<Result>(
     { owner, taskId, workspace, name, spared, wanted, isSnapshot }: Upload,
-    report: (progress: FilesProgress) => void,
+    report: ReportProgress,
     signal: AbortSignal,
     use: (folder: string) => Promise<Result>,
   ): Promise<Result> {
+    const { client } = this.init
     const copy = workspaceOf(owner, workspace)
     const tree = { kind: 'sent', task: taskId } as const
     this.updating.add(copy)
     try {
       const from = await askForFiles(this.init, owner, tree)
       const { folder } = await (isSnapshot
-        ? this.init.client.call(
-            'receiveSnapshot',
-            { task: taskId, copy, name, from, wanted },
-            { report, signal },
-          )
-        : this.init.client.call('updateKeeperCopy', { copy, name, from, spared, wanted }, { report, signal }))
+        ? client.call('receiveSnapshot', { task: taskId, copy, name, from, wanted }, { report, signal })
+        : client.call('updateKeeperCopy', { copy, name, from, spared, wanted }, { report, signal }))
       releaseFiles(this.init, owner, tree)
       return await use(folder)
     } finally {
@@ -78,27 +75,22 @@ export class KeeperFiles {
       folder,
       isSnapshot,
     }: { readonly task: TaskId; readonly folder: string; readonly isSnapshot: boolean },
-    report: (progress: FilesProgress) => void,
+    report: ReportProgress,
   ): Promise<DownloadState> {
     const { client } = this.init
     const workspace = workspaceIdOf(folder)
     const request = { task, folder, node: keeper.name, label: KEEPER_LABEL }
     let all: DownloadState = { state: 'home', files: 0, bytes: 0, names: [], beside: [], stayed: [] }
-    for (
-      let round = 0, after: string | undefined;
-      round < (isSnapshot ? LIMITS.loggedResultsMax : ROUNDS_MAX);
-      round++
-    ) {
+    const roundsMax = isSnapshot ? LIMITS.loggedResultsMax : ROUNDS_MAX
+    let after: string | undefined
+    for (let round = 0; round < roundsMax; round++) {
       const tree = { kind: isSnapshot ? 'pending' : 'gathered', workspace, after } as const
       const from = await askForFiles(this.init, keeper.peer, tree).catch((thrown: unknown) => {
         const isGone = toCodedError(thrown).code === 'files.forgotten'
         throw isGone ? new CodedError('files.copy_gone', { node: keeper.name, taskId: task }) : thrown
       })
-      const came = await client.call(
-        isSnapshot ? 'bringPending' : 'bringGathered',
-        { ...request, from },
-        { report },
-      )
+      const operation = isSnapshot ? 'bringPending' : 'bringGathered'
+      const came = await client.call(operation, { ...request, from }, { report })
       await dropFiles(this.init, keeper.peer, { ...tree, ...(came && 'hash' in came && { hash: came.hash }) })
       if (came === null || ('isEmpty' in came && came.isEmpty)) break
       after = 'id' in came ? came.id : undefined

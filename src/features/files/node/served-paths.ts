@@ -136,7 +136,7 @@ export class ServedPaths {
     if (offer.id !== undefined) this.endUnused(offer.id)
   }
 
-  /** Another copy of the same path may need the tree. */
+  /** Stops serving a tree, unless another copy of the same path still needs it. */
   private endUnused(id: string): void {
     const isShared = [...this.offers.values()].some((offer) => offer.id === id)
     // A failure is harmless: a files process that has exited serves nothing.

@@ -16,9 +16,9 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { tryOrUndefined } from '../../../base/index.ts'
 import type { Command, UploadedFolder } from '../../../task/index.ts'
 import { SETUP_BEGUN, setupFileOf } from '../core/index.ts'
-import { tryRead } from '../process/index.ts'
 
 /** Standard output belongs to the command alone, and so does standard input. */
 const SCRIPT = `
@@ -90,11 +90,11 @@ function isReplaced(folder: string, made: readonly string[], when: readonly stri
 }
 
 /** Uses `lstat`, so that dangling links are found too. */
-const statOf = (path: string): Stats | undefined => tryRead(() => lstatSync(path))
+const statOf = (path: string): Stats | undefined => tryOrUndefined(() => lstatSync(path))
 
 /** Reads only regular files inside the folder, or a guest could name the node's key or a pipe that blocks the node. Empty otherwise. */
 function contentIn(folder: string, path: string): Buffer {
-  const content = tryRead(() => {
+  const content = tryOrUndefined(() => {
     const real = realpathSync(join(folder, path))
     const isFile = real.startsWith(`${realpathSync(folder)}/`) && lstatSync(real).isFile()
     return isFile ? readFileSync(real) : undefined

@@ -23,7 +23,7 @@ interface TaskInputsInit {
   readonly scheduler: Scheduler
   readonly clock: Clock
   readonly lacksSharing: (peer: PeerId) => boolean
-  /** Downloads what keepers have for the folder. @returns the tasks whose keeper is out of reach. */
+  /** Downloads the folder's results from keepers. @returns the tasks whose keeper is out of reach. */
   readonly catchUpKept: (folder: string) => Promise<readonly string[]>
 }
 

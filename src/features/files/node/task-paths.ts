@@ -100,7 +100,7 @@ export function createTaskPathResolver({
         : thrown
     })
     const found = answer.path.replace(/\/+$/, '')
-    // The copy is named after the base name of this path, so the worker must not be able to choose it.
+    // The copy is named after the base name of `found`, so the worker must not be able to choose that name.
     const last = posix.basename(posix.join(files.name, path))
     if (posix.basename(found) !== last)
       throw new CodedError('wire.malformed', {

@@ -22,12 +22,19 @@ import {
   type Outcome,
 } from '../../../task/index.ts'
 import { type FilesClient, type FilledWorkspace, staysInsideFolder } from '../process/index.ts'
-import { askForFiles, askForPath, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
+import {
+  askForFiles,
+  askForPath,
+  type FileLinks,
+  isLostLink,
+  type ReportProgress,
+  releaseFiles,
+} from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 import { ensureSetupFile, wrapWithSetup } from './setup.ts'
 import { SharedCopies } from './shared-copies.ts'
 
-/** After this time without a byte, the lease is released. The received data is kept for the next attempt. */
+/** If an upload receives no data for this long, the lease is released. The received data is kept for the next attempt. */
 const SILENCE_MS_MAX = 600_000
 /** A disk is often full only briefly. If it stays full, the user should get the error soon. */
 const FULL_MS_MAX = 10_000
@@ -103,11 +110,7 @@ export class WorkerFiles implements TaskFiles {
     return hasSetup ? [root, ensureSetupFile(root)] : [root]
   }
 
-  async bring(
-    record: OfferRecord,
-    report: (progress: FilesProgress) => void,
-    signal: AbortSignal,
-  ): Promise<readonly string[]> {
+  async bring(record: OfferRecord, report: ReportProgress, signal: AbortSignal): Promise<readonly string[]> {
     const { scheduler, logger, transport } = this.init
     let changes = 0
     let heardAt = scheduler.now()
@@ -221,17 +224,14 @@ export class WorkerFiles implements TaskFiles {
   private async restore(
     record: OfferRecord,
     below: string,
-    report: (progress: FilesProgress) => void,
+    report: ReportProgress,
     signal: AbortSignal,
   ): Promise<void> {
     const tree = { kind: 'checkpoints', task: String(record.taskId) } as const
     try {
       const from = await askForFiles(this.init, record.submitter, tree)
-      await this.init.client.call(
-        'restore',
-        { execution: resultsIdOf(record, record), below, from },
-        { report, signal },
-      )
+      const execution = resultsIdOf(record, record)
+      await this.init.client.call('restore', { execution, below, from }, { report, signal })
       releaseFiles(this.init, record.submitter, tree)
     } catch (thrown) {
       if (toCodedError(thrown).code !== 'files.forgotten') throw thrown
@@ -240,7 +240,7 @@ export class WorkerFiles implements TaskFiles {
 
   private async fill(
     record: OfferRecord,
-    report: (progress: FilesProgress) => void,
+    report: ReportProgress,
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { client } = this.init
@@ -257,30 +257,18 @@ export class WorkerFiles implements TaskFiles {
         origin === originOf(record) ? execution : [],
       )
       const tree = { kind: 'sent', task: String(record.taskId), ended } as const
-      const {
-        from,
-        warnings = [],
-        resumes: execution,
-      } = await untilAborted(askForPath(this.init, record.submitter, tree), signal)
+      const answer = await untilAborted(askForPath(this.init, record.submitter, tree), signal)
+      const { from, warnings = [], resumes: execution } = answer
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
       const isMember = isArrayMember(record)
-      const copy = await client.fill(
-        { workspace: id, name, execution: results, from, isMember, resumes },
-        report,
-        signal,
-      )
+      const request = { workspace: id, name, execution: results, from, isMember, resumes }
+      const copy = await client.fill(request, report, signal)
       releaseFiles(this.init, record.submitter, tree)
       if (checkpoint !== undefined) await this.restore(record, checkpoint, report, signal)
       return { ...copy, notices: [...warnings, ...(copy.notices ?? [])] }
     })
-    if (checkpoint !== undefined) {
-      this.watchCheckpoints(
-        results,
-        filled.folder,
-        checkpoint,
-        this.init.isAdmin?.(record.submitter) === false,
-      )
-    }
+    const isOfGuest = this.init.isAdmin?.(record.submitter) === false
+    if (checkpoint !== undefined) this.watchCheckpoints(results, filled.folder, checkpoint, isOfGuest)
     this.folders.set(executionIdOf(record), filled)
     return filled.notices ?? []
   }

@@ -15,7 +15,7 @@ import {
 import { rm } from 'node:fs/promises'
 import { chdir, cwd } from 'node:process'
 import { promisify } from 'node:util'
-import { CodedError, describeFileError } from '../../../base/index.ts'
+import { CodedError, describeFileError, tryOrUndefined } from '../../../base/index.ts'
 
 /** Returns undefined if the path does not exist. A symbolic link is followed only with `statSync`. */
 export function statIfExists(path: string, stat = lstatSync): Stats | undefined {
@@ -33,7 +33,7 @@ export function staysInsideFolder(folder: string, path: string): boolean {
   const names = path.split('/')
   const isPlain = (name: string, at: number): boolean =>
     name !== '..' && statIfExists([folder, ...names.slice(0, at + 1)].join('/'))?.isSymbolicLink() !== true
-  return tryRead(() => names.every(isPlain)) === true
+  return tryOrUndefined(() => names.every(isPlain)) === true
 }
 
 export const codeOf = (thrown: unknown): string =>
@@ -52,15 +52,6 @@ export function readNonEmptyText(path: string): string | undefined {
 export function writeViaRename(path: string, content: string | Uint8Array): void {
   writeFileSync(`${path}.new`, content)
   renameSync(`${path}.new`, path)
-}
-
-/** For reads that may fail for any reason, such as in a folder that a running command changes. */
-export function tryRead<Result>(read: () => Result): Result | undefined {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
 }
 
 export function makeWritable(location: string): void {
@@ -142,6 +133,15 @@ export function writeError(cause: unknown, path: string): unknown {
   if (!(cause instanceof Error) || cause instanceof CodedError || !('code' in cause)) return cause
   if (FULL.includes(codeOf(cause))) return new CodedError('files.disk_full', { path }, { cause })
   return new CodedError('files.unwritable', { path, reason: describeFileError(cause) }, { cause })
+}
+
+/** Converts the errors of `write` with `writeError`. */
+export function wrapWriteErrors(path: string, write: () => void): void {
+  try {
+    write()
+  } catch (cause) {
+    throw writeError(cause, path)
+  }
 }
 
 /** Escapes an id for use as a folder name. An id can contain any characters, and must not allow path traversal. */

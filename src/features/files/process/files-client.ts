@@ -44,15 +44,17 @@ interface FilesClientInit {
   readonly idleMs?: number
 }
 
+type Report = (progress: Progress) => void
+
 interface Call {
   readonly process: FilesProcess
-  readonly report: (progress: Progress) => void
+  readonly report: Report
   readonly resolve: (result: unknown) => void
   readonly reject: (error: CodedError) => void
 }
 
 interface CallOptions {
-  readonly report?: (progress: Progress) => void
+  readonly report?: Report
   readonly signal?: AbortSignal | undefined
 }
 
@@ -106,17 +108,13 @@ export class FilesClient {
   }
 
   /** Makes a workspace equal to a served tree. A repeated call gives the same result. */
-  fill(
-    request: FillRequest,
-    report: (progress: Progress) => void,
-    signal?: AbortSignal,
-  ): Promise<FilledWorkspace> {
+  fill(request: FillRequest, report: Report, signal?: AbortSignal): Promise<FilledWorkspace> {
     return this.call('fill', request, { report, signal })
   }
 
   /**
-   * Moves what a command has made or changed out of its workspace. Nothing of the command may be left running.
-   * @param keptMs how long it is kept.
+   * Moves what a command has made or changed out of its workspace. All processes of the command must have exited.
+   * @param keptMs how long the results are kept.
    */
   collect(
     execution: string,
@@ -127,29 +125,17 @@ export class FilesClient {
   }
 
   /** Puts the results of an execution into the user's folder. */
-  bringHome(
-    request: ResultDownloadRequest,
-    report: (progress: Progress) => void,
-    signal?: AbortSignal,
-  ): Promise<DownloadSummary> {
+  bringHome(request: ResultDownloadRequest, report: Report, signal?: AbortSignal): Promise<DownloadSummary> {
     return this.call('bringHome', request, { report, signal })
   }
 
   /** Copies a served file or folder to a path of the user. */
-  copy(
-    request: CopyRequest,
-    report: (progress: Progress) => void,
-    signal?: AbortSignal,
-  ): Promise<CopySummary> {
+  copy(request: CopyRequest, report: Report, signal?: AbortSignal): Promise<CopySummary> {
     return this.call('copy', request, { report, signal })
   }
 
   /** Posts a served file to a server of this machine. Calls with one id must not overlap, and `endRelay` must follow them. */
-  relay(
-    request: Request<'relay'>,
-    report: (progress: Progress) => void,
-    signal: AbortSignal,
-  ): Promise<Result<'relay'>> {
+  relay(request: Request<'relay'>, report: Report, signal: AbortSignal): Promise<Result<'relay'>> {
     this.relays.add(request.id)
     return this.call('relay', request, { report, signal })
   }

@@ -87,7 +87,7 @@ export class FilesOperationRunner {
     relay: (request, running) => this.relays.relay(request, running),
     endRelay: ({ id }) => this.relays.end(id),
     syncCheckpoints: (request, running) => this.checkpoints.sync(request, running),
-    settled: ({ folder }) => [...listSettledCheckpoints(folder, Date.now())],
+    settled: ({ folder }) => listSettledCheckpoints(folder, Date.now()),
     keepCheckpoint: (request, running) => this.checkpoints.keep(request, running),
     forget: (what) => this.forget(what),
     kept: () => this.list(),
@@ -149,7 +149,7 @@ export class FilesOperationRunner {
 
   /** A mutable tree is listed immediately, so that errors reach the node, and again for each later transfer. */
   private sourceOf(tree: Tree): TreeSource {
-    // Version 0.2 does not try again when a file has changed.
+    // A worker of version 0.2 (protocol 1) does not retry when a file has changed, so the snapshot is refreshed first.
     if (tree.kind === 'sent')
       return (hello) => this.folders.of(tree, hello.version === 1).serve(hello, tree.isForKeeper === true)
     let listed: ServedTree | undefined = this.treeOf(tree)

@@ -4,7 +4,7 @@
  *
  *   FilesClient ── FilesProcess ══ IPC ══ files-main ── FilesOperationRunner ══ TLS ══ files-main of another machine
  */
-export { staysInsideFolder, tryRead } from './disk.ts'
+export { staysInsideFolder } from './disk.ts'
 export { FilesClient } from './files-client.ts'
 export {
   type CollectedResults,

@@ -3,9 +3,9 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
-import { bytesSchema, CodedError, decode, encode } from '../../../base/index.ts'
+import { bytesSchema, CodedError, decode, encode, tryOrUndefined } from '../../../base/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
-import { folderNameOf, removeTree, tryRead, writeViaRename } from './disk.ts'
+import { folderNameOf, removeTree, writeViaRename } from './disk.ts'
 import { pathLeftOnWorkerSchema } from './operations.ts'
 import { submittedSchema, treeMetadataSchema } from './transfer/wire.ts'
 
@@ -73,7 +73,7 @@ export class KeptTrees {
   find(id: string): KeptTree | undefined {
     const path = join(this.folderOf(id), 'manifest')
     if (this.newest?.id === id && existsSync(path)) return this.newest.tree
-    const bytes = tryRead(() => readFileSync(path))
+    const bytes = tryOrUndefined(() => readFileSync(path))
     if (bytes === undefined) return undefined
     const tree = decode(treeSchema, bytes, 'kept manifest')
     return { ...tree, entries: decodeManifest(tree.manifest) }

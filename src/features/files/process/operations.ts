@@ -57,10 +57,7 @@ const sourceSchema = z.object({
   /** A local port that tunnels to the same source. It is tried last, because it is slower. */
   tunnelPort: z.int().optional(),
 })
-export interface TransferSource extends ServedTreeAccess {
-  readonly hosts: readonly string[]
-  readonly tunnelPort?: number | undefined
-}
+export type TransferSource = Sent<z.infer<typeof sourceSchema>>
 
 const count = z.int().min(0)
 
@@ -128,6 +125,7 @@ const homeRequest = {
   node: z.string().optional(),
 }
 
+const idRanges = z.array(z.tuple([z.number(), z.number()]))
 const size = { files: count, bytes: count }
 
 const keptSchema = z.strictObject({
@@ -159,7 +157,7 @@ export const OPERATIONS = {
       alsoIfThere: paths.optional(),
       keep: paths.optional(),
       /** The first and last ids of the tasks whose results are uploaded whatever their size. */
-      after: z.array(z.tuple([z.number(), z.number()])).optional(),
+      after: idRanges.optional(),
       /** A path that the command needs. */
       start: z.string().optional(),
       isDryRun: z.boolean().optional(),
@@ -181,7 +179,7 @@ export const OPERATIONS = {
       unsaved: z.strictObject(size).optional(),
       hasStart: z.boolean().optional(),
       warnings: paths.optional(),
-      after: z.array(z.tuple([z.number(), z.number()])).optional(),
+      after: idRanges.optional(),
     }),
   },
   /** The files that the user most recently changed or deleted since a snapshot, and the first new file. */

@@ -2,7 +2,7 @@ import { constants, lstatSync, readdirSync, readlinkSync, type Stats } from 'nod
 import { posix } from 'node:path'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { type Entry, type FileEntry, linkStaysInside } from '../core/index.ts'
-import { readError } from './disk.ts'
+import { wrapReadErrors } from './disk.ts'
 
 const { S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IXUSR } = constants
 
@@ -48,13 +48,7 @@ export function walk(
   return entries
 }
 
-function namesIn(path: string): string[] {
-  try {
-    return readdirSync(path).sort()
-  } catch (cause) {
-    throw readError(cause, path)
-  }
-}
+const namesIn = (path: string): string[] => wrapReadErrors(path, () => readdirSync(path).sort())
 
 /** @returns `undefined` for what cannot be transferred, and for a file that was deleted meanwhile. */
 function entryOf(location: string, path: string, beganMs: number): Entry | undefined {

@@ -1,4 +1,5 @@
 /** Finds what a command has made, changed or deleted in its copy. */
+
 import {
   chmodSync,
   type Dirent,
@@ -12,7 +13,7 @@ import {
   symlinkSync,
   unlinkSync,
 } from 'node:fs'
-import { LIMITS } from '../../../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   type Entry,
   escapeNonUtf8Name,
@@ -26,7 +27,7 @@ import {
   parentOf,
   type Stamps,
 } from '../../core/index.ts'
-import { makeWritable, statIfExists, staysInsideFolder, tryRead } from '../disk.ts'
+import { makeWritable, statIfExists, staysInsideFolder } from '../disk.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
 import { fileEntry, folderEntry, portableTarget, walk } from '../walk.ts'
 import type { PartialScanScope } from './copy-record.ts'
@@ -38,7 +39,7 @@ export interface CopyBaseline {
   readonly folders?: readonly string[]
   /** The paths of `--keep`. */
   readonly keep?: readonly string[] | undefined
-  /** Paths that earlier commands have left there. Only what this command changes in them is a result. */
+  /** Paths that earlier commands left in the copy. A file below them is a result only if this command changed it. */
   readonly kept?: readonly string[]
   readonly beganMs?: number | undefined
   /** If set, only these paths can have changed. */
@@ -166,7 +167,7 @@ class Scan {
   private isWritten(root: string): boolean {
     const paths = [root]
     for (const path of paths) {
-      const stats = tryRead(() => lstatSync(`${this.folder}/${path}`))
+      const stats = tryOrUndefined(() => lstatSync(`${this.folder}/${path}`))
       if (stats !== undefined && stats.ctimeMs >= this.beganMs && !this.placed.has(path)) return true
       const probesLeft = (this.before.probesMax ?? LIMITS.keptFolderProbesMax) - paths.length
       if (stats?.isDirectory() === true && probesLeft > 0 && !isDisposable(nameOf(path)))
@@ -181,7 +182,7 @@ class Scan {
 
   /** A running command may delete a folder at any moment. */
   private read(path: string): Dirent[] {
-    return tryRead(() => readdirSync(`${this.folder}/${path}`, { withFileTypes: true })) ?? []
+    return tryOrUndefined(() => readdirSync(`${this.folder}/${path}`, { withFileTypes: true })) ?? []
   }
 
   /** Sorted by UTF-16 code units. Files whose names are not valid UTF-8 cannot be transferred, so they are renamed. */
@@ -224,14 +225,10 @@ export function collectResults(
   into: string,
   before: Omit<CopyBaseline, 'placed'> = {},
 ): { entries: Entry[]; deleted: string[]; stays: PathLeftOnWorker[] } {
-  const {
-    entries: changed,
-    gone,
-    stays,
-    entered,
-  } = findCopyChanges(folder, { ...before, placed }, { hasEnded: true })
+  const changes = findCopyChanges(folder, { ...before, placed }, { hasEnded: true })
+  const { gone, stays, entered } = changes
   mkdirSync(into, { recursive: true })
-  for (const entry of changed) take(entry, `${folder}/${entry.path}`, `${into}/${entry.path}`)
+  for (const entry of changes.entries) take(entry, `${folder}/${entry.path}`, `${into}/${entry.path}`)
   const isFolder = (path: string): boolean =>
     staysInsideFolder(folder, path) && statIfExists(`${folder}/${path}`)?.isDirectory() === true
   for (const path of (before.folders ?? []).toSorted().reverse())

@@ -5,7 +5,7 @@
 
 import { appendFileSync, readdirSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
-import { LIMITS } from '../../../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { FolderWatch } from '../../../../os/native/index.ts'
 import {
   type Entry,
@@ -18,14 +18,14 @@ import {
   parentOf,
   type Stamps,
 } from '../../core/index.ts'
-import { readNonEmptyText, statIfExists, tryRead } from '../disk.ts'
+import { readNonEmptyText, statIfExists } from '../disk.ts'
 import { PlacedTree } from '../transfer/placed.ts'
 import type { Workspace } from './workspaces.ts'
 
 type Placed = { readonly entry: Entry; readonly tree: PlacedTree; readonly index: number }
 
 export class CopyRecord {
-  /** Absent once differences were added. */
+  /** The record of the last full transfer; `undefined` once a delta was added. */
   whole: PlacedTree | undefined
   hash: string | undefined
   private readonly workspace: Workspace
@@ -41,7 +41,7 @@ export class CopyRecord {
     this.reset(PlacedTree.read(workspace.record))
     for (const line of readNonEmptyText(workspace.stateFile('changes'))?.split('\n') ?? []) {
       // A full disk may have cut the line off.
-      const [bytes, deleted] = tryRead(() => JSON.parse(line) as [string, string[]]) ?? []
+      const [bytes, deleted] = tryOrUndefined(() => JSON.parse(line) as [string, string[]]) ?? []
       const tree = bytes && PlacedTree.decode(new Uint8Array(Buffer.from(bytes, 'base64')))
       if (tree && deleted) this.apply(tree, deleted)
     }
@@ -82,7 +82,7 @@ export class CopyRecord {
   /** @returns the paths that may differ from the record, plus `more` and their ancestor folders; `undefined` if a full scan is needed. */
   focus(more: readonly string[] = []): PartialScanScope | undefined {
     const at = (path: string): Stats | undefined =>
-      tryRead(() => statIfExists(`${this.workspace.folder}/${path}`))
+      tryOrUndefined(() => statIfExists(`${this.workspace.folder}/${path}`))
     const changed = this.watch?.read()
     for (const path of changed ?? []) this.doubted.add(path)
     // A write through one hard link is not reported for the file's other links.

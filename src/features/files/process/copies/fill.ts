@@ -157,13 +157,9 @@ class Copy {
     const earlier = [...before.folders, ...before.placed.keys(), ...returned.paths()].filter(
       (path) => !isKept(path),
     )
-    const found = walk(
-      this.workspace.folder,
-      this.omits(new Set([...wanted, ...earlier, ...foldersAbove(earlier)])),
-      undefined,
-      focus?.namesIn,
-    )
-    const own = this.roots.size === 0 ? found : this.withoutKept(found, placed, before.placed, returned)
+    const sent = new Set([...wanted, ...earlier, ...foldersAbove(earlier)])
+    const found = walk(workspace.folder, this.omits(sent), undefined, focus?.namesIn)
+    const own = this.roots.size === 0 ? found : this.withoutKept(found, wanted, before.placed, returned)
     const changes = compareFolder(placed.entries, own, known)
     const files = changes.files.filter(
       ({ entry, present }) => !entry.isOptional || present !== undefined || hasSpare(workspace, entry),
@@ -199,11 +195,10 @@ class Copy {
   /** If an uploaded file has the name of a file that exists only on this worker, the worker's file is renamed. */
   private withoutKept(
     found: readonly Entry[],
-    placed: PlacedTree,
+    wanted: ReadonlySet<string>,
     stamps: ReadonlyMap<string, Stamps>,
     returned: ReturnedResults,
   ): Entry[] {
-    const wanted = new Set(placed.entries.map(({ path }) => path))
     const isBelowRoot = (path: string): boolean =>
       path !== '' && (this.roots.has(path) || isBelowRoot(parentOf(path)))
     return found.filter(({ kind, path }) => {

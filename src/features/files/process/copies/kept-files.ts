@@ -6,7 +6,7 @@
 import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { LIMITS } from '../../../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { chooseDeletions, spaceAvailable } from '../../core/index.ts'
 import {
   folderNameOf,
@@ -15,7 +15,6 @@ import {
   readNonEmptyText,
   removeTree,
   removeTreeAsync,
-  tryRead,
 } from '../disk.ts'
 import type { CleanUpRequest, CleanUpSummary, KeptList } from '../operations.ts'
 
@@ -59,11 +58,11 @@ export class KeptFiles {
     for (const id of namesIn(this.at('copies')))
       if ((changedAt(this.at('copies', id)) ?? 0) < Date.now() - LIMITS.reusedRecordsKeptMs)
         rmSync(this.at('copies', id), { recursive: true })
-    for (const spare of namesIn(this.at('workspaces')).map((id) =>
-      this.at('workspaces', id, STATE_FOLDER, 'spare'),
-    ))
+    for (const id of namesIn(this.at('workspaces'))) {
+      const spare = this.at('workspaces', id, STATE_FOLDER, 'spare')
       for (const file of namesIn(spare).map((name) => join(spare, name)))
         if (copiesMin > 0 || lstatSync(file).ctimeMs < Date.now() - LIMITS.reusedRecordsKeptMs) rmSync(file)
+    }
     const sent = new Set(tasks.map(folderNameOf))
     for (const kind of ['sent', 'checkpoints'] as const)
       for (const id of namesIn(this.at(kind)))
@@ -126,12 +125,12 @@ export async function sizeOnDisk(folder: string): Promise<{ files: number; bytes
   const folders = [folder]
   const size = { files: 0, bytes: 0 }
   // A command can leave folders that cannot be entered, and paths that are too long.
-  const readable = (path: string): string[] => tryRead(() => readdirSync(path)) ?? []
+  const readable = (path: string): string[] => tryOrUndefined(() => readdirSync(path)) ?? []
   let examined = 0
   for (let next = folders.pop(); next !== undefined; next = folders.pop())
     for (const name of readable(next)) {
       const path = join(next, name)
-      const found = tryRead(() => lstatSync(path, { throwIfNoEntry: false }))
+      const found = tryOrUndefined(() => lstatSync(path, { throwIfNoEntry: false }))
       if (found?.isDirectory() === true) folders.push(path)
       else if (found !== undefined) size.files += 1
       size.bytes += (found?.blocks ?? 0) * BLOCK_BYTES

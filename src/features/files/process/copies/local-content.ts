@@ -2,6 +2,7 @@
  * Finds the content of wanted files on this machine: in the same owner's other copies, and among the *spare* files that were removed from
  * a copy. A file with the same path and size is only a candidate, which the transfer compares block by block.
  */
+
 import {
   chmodSync,
   closeSync,
@@ -18,10 +19,10 @@ import {
 } from 'node:fs'
 import { copyFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
-import { MiB } from '../../../../base/index.ts'
+import { MiB, tryOrUndefined } from '../../../../base/index.ts'
 import { isOpenFileInFolder, pathOfOpenFile } from '../../../../os/index.ts'
 import { type FileEntry, isSameVersion, type WantedFile } from '../../core/index.ts'
-import { statIfExists, tryRead } from '../disk.ts'
+import { statIfExists } from '../disk.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
 import { sizeOf } from '../walk.ts'
@@ -42,7 +43,7 @@ export function keepSpare(workspace: Workspace, folder: string, entry: FileEntry
     renameSync(`${folder}/${entry.path}`, spareOf(workspace, entry))
     return true
   }
-  return tryRead(move) === true
+  return tryOrUndefined(move) === true
 }
 
 export class LocalContent {
@@ -87,7 +88,7 @@ export class LocalContent {
       const other =
         isWorthIt &&
         !spare &&
-        others.find(({ folder }) => fits(tryRead(() => statIfExists(`${folder}/${entry.path}`))))
+        others.find(({ folder }) => fits(tryOrUndefined(() => statIfExists(`${folder}/${entry.path}`))))
       signal.throwIfAborted()
       if (spare) renameSync(spare, to)
       const isLoaded =
@@ -114,7 +115,9 @@ async function copyOut(
   part: string,
   to: string,
 ): Promise<boolean> {
-  const file = tryRead(() => openSync(`${folder}/${path}`, constants.O_NOFOLLOW | constants.O_NONBLOCK))
+  const file = tryOrUndefined(() =>
+    openSync(`${folder}/${path}`, constants.O_NOFOLLOW | constants.O_NONBLOCK),
+  )
   if (file === undefined) return false
   try {
     if (!isOpenFileInFolder(file, folder) || !fstatSync(file).isFile()) return false
@@ -124,7 +127,7 @@ async function copyOut(
     renameSync(part, to)
     return true
   } catch {
-    // The transfer reports a full disk.
+    // The file is transferred instead. If the disk is full, the transfer reports the error.
     rmSync(part, { force: true })
     return false
   } finally {

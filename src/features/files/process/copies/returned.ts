@@ -1,9 +1,10 @@
 import { appendFileSync, lstatSync, mkdirSync, renameSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { z } from 'zod'
+import { tryOrUndefined } from '../../../../base/index.ts'
 import type { FileEntry, PlacedFile } from '../../core/index.ts'
 import { stampsAt, stampsToNumbers } from '../../core/index.ts'
-import { codeOf, readNonEmptyText, statIfExists, staysInsideFolder, tryRead } from '../disk.ts'
+import { codeOf, readNonEmptyText, statIfExists, staysInsideFolder } from '../disk.ts'
 import type { Workspace } from './workspaces.ts'
 
 const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
@@ -15,7 +16,7 @@ export class ReturnedResults {
   constructor({ stateFile }: Workspace) {
     for (const line of readNonEmptyText(stateFile('returned'))?.split('\n') ?? []) {
       // A full disk may have cut the line off.
-      const [path, numbers] = tryRead(() => lineSchema.parse(JSON.parse(line))) ?? []
+      const [path, numbers] = tryOrUndefined(() => lineSchema.parse(JSON.parse(line))) ?? []
       if (path === undefined || numbers === undefined) continue
       const all = Float64Array.from(numbers)
       this.files.set(path, { source: stampsAt(all, 0), local: stampsAt(all, 4), isSettled: true })

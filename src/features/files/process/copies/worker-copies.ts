@@ -291,11 +291,10 @@ export class WorkerCopies {
       const held =
         place !== undefined && this.workspaces.isCopyOf(place, id) ? this.held.find(execution) : undefined
       if (held === undefined) continue
-      const isWanted = (entry: Entry): boolean => {
-        const source = entry.kind === 'file' ? wanted.find(entry.path)?.source : undefined
-        return entry.kind === 'file' && source !== undefined && haveSameStamps(source, entry)
-      }
-      const files = held.entries.filter((entry) => entry.kind === 'file').filter(isWanted)
+      const files = held.entries.filter(isFile).filter((entry) => {
+        const source = wanted.find(entry.path)?.source
+        return source !== undefined && haveSameStamps(source, entry)
+      })
       const moved = new Set<Entry>(returnResults(workspace, held.folder, files))
       if (moved.size > 0)
         this.held.keep(execution, { ...held, entries: held.entries.filter((entry) => !moved.has(entry)) })

@@ -32,12 +32,12 @@ export interface Workspace {
  * user finds most files in place.
  *
  *   <id>/<name>              the folder, with the name that it has at its user
- *   <id>/.populi/placed      what was placed in it, with `changes` (`copy-record.ts`)
- *   <id>/.populi/spare/      files that have left it (`local-content.ts`)
- *   <id>/.populi/execution   the executions that have it, one in each line
+ *   <id>/.populi/placed      the record of transferred files; `changes` has its deltas (`copy-record.ts`)
+ *   <id>/.populi/spare/      files removed from the folder, kept for reuse (`local-content.ts`)
+ *   <id>/.populi/execution   the executions that hold the workspace, one per line
  *   <id>/.populi/name        the name of the folder, because a command can write beside it
- *   <id>/.populi/last        the execution that has had it last
- *   <id>/.populi/kept        paths that stay in it although they were not sent
+ *   <id>/.populi/last        the execution that held the workspace last
+ *   <id>/.populi/kept        paths that stay in the folder although they were not uploaded
  *   <id>/.populi/returned    results that were put back after their download
  *   <id>/.populi/filling     exists while files arrive; the times of `filled` and `ended` are those of the last command
  *   <id>/.populi/alive       is touched while a command with checkpoints runs
@@ -50,7 +50,7 @@ export class Workspaces {
   constructor(root: string) {
     this.root = root
     for (const place of namesIn(root))
-      for (const execution of this.stateFile(place, 'execution')?.split('\n') ?? [])
+      for (const execution of this.readState(place, 'execution')?.split('\n') ?? [])
         this.taken.set(execution, place)
   }
 
@@ -66,7 +66,7 @@ export class Workspaces {
       })
     const root = join(this.root, place)
     mkdirSync(join(root, STATE_FOLDER), { recursive: true })
-    const before = this.stateFile(place, 'name')
+    const before = this.readState(place, 'name')
     const folder = join(root, requireName(name))
     if (before !== undefined && before !== name) renameSync(join(root, before), folder)
     mkdirSync(folder, { recursive: true })
@@ -78,12 +78,10 @@ export class Workspaces {
   }
 
   join(place: string, execution: string): void {
-    writeViaRename(
-      join(this.root, place, STATE_FOLDER, 'execution'),
-      [...new Set([...this.holders(place), execution])].join('\n'),
-    )
+    const holders = new Set([...this.holders(place), execution])
+    writeViaRename(this.statePath(place, 'execution'), [...holders].join('\n'))
     this.taken.set(execution, place)
-    rmSync(join(this.root, place, STATE_FOLDER, 'last'), { force: true })
+    rmSync(this.statePath(place, 'last'), { force: true })
   }
 
   /** The workspace that belongs to an execution. */
@@ -93,7 +91,7 @@ export class Workspaces {
 
   /** The folder copy that an execution used, unless another execution has used it since. */
   lastOf(id: string, execution: string): Workspace | undefined {
-    return this.at(this.placesOf(id).find((one) => this.stateFile(one, 'last') === execution))
+    return this.at(this.placesOf(id).find((one) => this.readState(one, 'last') === execution))
   }
 
   isCopyOf(place: string, id: string): boolean {
@@ -114,7 +112,7 @@ export class Workspaces {
   }
 
   at(place: string | undefined): Workspace | undefined {
-    const name = place && this.stateFile(place, 'name')
+    const name = place && this.readState(place, 'name')
     return place && name ? workspaceAt(join(this.root, place), name) : undefined
   }
 
@@ -122,12 +120,10 @@ export class Workspaces {
   giveBack(execution: string): void {
     const place = this.taken.get(execution)
     if (place === undefined) return
-    const [file, others] = [
-      join(this.root, place, STATE_FOLDER, 'execution'),
-      this.holders(place).filter((one) => one !== execution),
-    ]
+    const file = this.statePath(place, 'execution')
+    const others = this.holders(place).filter((one) => one !== execution)
     if (others.length > 0) writeViaRename(file, others.join('\n'))
-    else if (existsSync(file)) renameSync(file, join(this.root, place, STATE_FOLDER, 'last'))
+    else if (existsSync(file)) renameSync(file, this.statePath(place, 'last'))
     this.taken.delete(execution)
   }
 
@@ -138,8 +134,12 @@ export class Workspaces {
     )
   }
 
-  private stateFile(place: string, what: 'execution' | 'name' | 'last'): string | undefined {
-    return readNonEmptyText(join(this.root, place, STATE_FOLDER, what))
+  private statePath(place: string, name: string): string {
+    return join(this.root, place, STATE_FOLDER, name)
+  }
+
+  private readState(place: string, what: 'execution' | 'name' | 'last'): string | undefined {
+    return readNonEmptyText(this.statePath(place, what))
   }
 }
 

@@ -13,7 +13,7 @@
 import { mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, type Stats } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { z } from 'zod'
-import { CodedError, decode, encode, LIMITS } from '../../../../base/index.ts'
+import { CodedError, decode, encode, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   conflictName,
   type Entry,
@@ -29,18 +29,11 @@ import {
   OWN_FOLDER,
   parentOf,
   type Stamps,
+  stampsAt,
   stampsToNumbers,
 } from '../../core/index.ts'
 import { findCopyChanges } from '../copies/changes.ts'
-import {
-  folderNameOf,
-  namesIn,
-  removeTreeAsync,
-  requireName,
-  statIfExists,
-  tryRead,
-  writeViaRename,
-} from '../disk.ts'
+import { folderNameOf, namesIn, removeTreeAsync, requireName, statIfExists, writeViaRename } from '../disk.ts'
 import type { Request } from '../operations.ts'
 import type { GitView } from '../scan/git-view.ts'
 import type { PlacedResults } from '../store/placed-results.ts'
@@ -162,7 +155,7 @@ export class KeeperCopies {
       const id = decodeURIComponent(placeName)
       const place = this.placeOf(id)
       const { name = '' } = this.read(id) ?? {}
-      const hasResults = (tryRead(() => this.changesOf(id))?.entries.length ?? 0) > 0
+      const hasResults = (tryOrUndefined(() => this.changesOf(id))?.entries.length ?? 0) > 0
       const usedUnixMs = Math.floor(statIfExists(place)?.mtimeMs ?? 0)
       return { id, name, place, folder: join(place, 'tree', name), usedUnixMs, hasResults }
     })
@@ -206,12 +199,11 @@ export class KeeperCopies {
   }
 
   private read(copy: string): Base | undefined {
-    const saved = tryRead(() =>
+    const saved = tryOrUndefined(() =>
       decode(baseSchema, readFileSync(join(this.placeOf(copy), 'base')), 'base of a copy'),
     )
     const agreed = saved?.agreed.map(([path, isResult, [size = 0, mtimeMs = 0, ...local], target]) => {
-      const [own = 0, ownMs = 0, ctimeMs = 0, ino] = local
-      const stamps = ino === undefined ? undefined : { size: own, mtimeMs: ownMs, ctimeMs, ino }
+      const stamps = local.length < 4 ? undefined : stampsAt(Float64Array.from(local), 0)
       return [path, { size, mtimeMs, isResult, local: stamps, target: target || undefined }] as const
     })
     if (saved !== undefined) return { ...saved, agreed: new Map(agreed) }
@@ -258,13 +250,13 @@ class Upload implements CopyMergeHooks {
         : this.spared.some((start) => path.startsWith(start))
       if (stays) continue
       const location = join(this.folder, path)
-      if (local === undefined) tryRead(() => rmdirSync(location))
+      if (local === undefined) tryOrUndefined(() => rmdirSync(location))
       else if (!this.hasChanged(path)) rmSync(location)
       this.agreed.delete(path)
     }
     const updates = entries.filter((entry) => !this.isAgreed(entry)).map(({ path }) => path)
     this.hasUpdate = new Set([...updates, ...foldersAbove(updates)])
-    // Moves a result aside if it is a file where the user's update has a folder, or vice versa.
+    // Renames a result if it is a file where the user's update has a folder, or vice versa.
     for (const { path, kind } of entries) {
       const here = this.hasUpdate.has(path) ? statIfExists(join(this.folder, path)) : undefined
       if (here !== undefined && here.isDirectory() !== (kind === 'folder')) this.moveAway(path)

@@ -3,9 +3,9 @@
 import { closeSync, existsSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
-import { bytesSchema, decode } from '../../../../base/index.ts'
+import { bytesSchema, decode, tryOrUndefined } from '../../../../base/index.ts'
 import { decodeManifest, indexByPath, isFile, stampsAt } from '../../core/index.ts'
-import { folderNameOf, removeTree, statIfExists, tryRead } from '../disk.ts'
+import { folderNameOf, removeTree, statIfExists } from '../disk.ts'
 import type { KeptTree } from '../kept-trees.ts'
 import { type ContentStore, linkOrCopy } from '../store/content-store.ts'
 
@@ -28,11 +28,11 @@ export function unpackSnapshot(
     return isFile(entry) && origin.ino !== 0 ? { ...entry, ...origin } : entry
   })
   const folder = join(root, 'snapshots/of', folderNameOf(task))
-  const index = tryRead(() => decode(indexSchema, readFileSync(join(folder, 'index')), 'index of a snapshot'))
-  const [listed, places] = [
-    indexByPath(entries),
-    new Float64Array(index?.places.slice().buffer ?? new ArrayBuffer(0)),
-  ]
+  const index = tryOrUndefined(() =>
+    decode(indexSchema, readFileSync(join(folder, 'index')), 'index of a snapshot'),
+  )
+  const listed = indexByPath(entries)
+  const places = new Float64Array(index?.places.slice().buffer ?? new ArrayBuffer(0))
   for (const [at, { path }] of (index ? decodeManifest(index.manifest) : []).entries()) {
     const [entry, [name, size] = []] = [listed.get(path), index?.packs[(places[2 * at] ?? 0) - 1]]
     const pack = `${folder}/${name}`

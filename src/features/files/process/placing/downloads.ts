@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { constants, existsSync, lstatSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { join, relative } from 'node:path'
-import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   type Entry,
   encodeManifest,
@@ -16,7 +16,7 @@ import {
   type Stamps,
   smallestWithin,
 } from '../../core/index.ts'
-import { codeOf, statIfExists, tryRead } from '../disk.ts'
+import { codeOf, statIfExists } from '../disk.ts'
 import type { KeptTree } from '../kept-trees.ts'
 import type { DownloadSummary, Request, Result, ResultDownloadRequest } from '../operations.ts'
 import type { Checkpoints } from '../store/checkpoints.ts'
@@ -260,7 +260,7 @@ export class Downloads {
     for (const entry of [...entries.filter(isFile), ...deleted.map((path) => ({ path, size: -1 }))]) {
       const { path } = entry
       const [here, staged, seen] = [join(folder, path), join(staging.folder, path), sent.get(path)]
-      const now = tryRead(() => statIfExists(here))
+      const now = tryOrUndefined(() => statIfExists(here))
       if (now?.isFile() !== true) continue
       const result = [resultAt(path)].find((one) => one && isStillResult(one, now))
       if (result !== undefined && !came.about?.unseen?.includes(path)) ofOthers.add(path)

@@ -2,7 +2,7 @@
 
 import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { LIMITS } from '../../../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   type Entry,
   isAtOrBelow,
@@ -14,7 +14,7 @@ import {
   nameOf,
   OWN_FOLDER,
 } from '../../core/index.ts'
-import { codeOf, statIfExists, tryRead } from '../disk.ts'
+import { codeOf, statIfExists } from '../disk.ts'
 import { compareFileContents, type SentEntry } from './versions.ts'
 
 interface LandingInit {
@@ -92,4 +92,4 @@ const isNodeFolder = (folder: string): boolean =>
   NODE_FILES.every((name) => statIfExists(`${folder}/${name}`) !== undefined)
 
 const folderBehind = (link: string): string | undefined =>
-  tryRead(() => (statSync(link).isDirectory() ? realpathSync(link) : undefined))
+  tryOrUndefined(() => (statSync(link).isDirectory() ? realpathSync(link) : undefined))

@@ -4,8 +4,9 @@
  */
 
 import { utimesSync } from 'node:fs'
+import { tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, isFile, isSameVersion } from '../../core/index.ts'
-import { statIfExists, tryRead } from '../disk.ts'
+import { statIfExists } from '../disk.ts'
 import { isStillResult } from '../store/placed-results.ts'
 import type { Snapshot, Store } from '../store/store.ts'
 
@@ -42,7 +43,7 @@ export class UnseenEdits {
     if (last !== undefined && Date.now() < last.validUntilMs) return last.editMs
     let editMs = last?.editMs ?? Number.POSITIVE_INFINITY
     for (const entry of entries.filter(isFile)) {
-      const now = tryRead(() => statIfExists(`${folder}/${entry.path}`))
+      const now = tryOrUndefined(() => statIfExists(`${folder}/${entry.path}`))
       if (!now || isSameVersion(now, entry) || now.mtimeMs < snapshot.order - SQUEEZED_MS) continue
       const result = this.store.placed.of(folder, [entry.path]).get(entry.path)
       if (result === undefined || !isStillResult(result, now)) editMs = Math.min(editMs, now.mtimeMs)

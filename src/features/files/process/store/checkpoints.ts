@@ -11,11 +11,17 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { filesOpenForWriting, type OpenFiles } from '../../../../os/index.ts'
-import { classifyCheckpointFiles, type Entry, filterEntries, linkStaysInside } from '../../core/index.ts'
-import { folderNameOf, readNonEmptyText, removeTree, statIfExists, tryRead } from '../disk.ts'
-import type { Request } from '../operations.ts'
+import {
+  classifyCheckpointFiles,
+  type Entry,
+  filterEntries,
+  isAtOrBelow,
+  linkStaysInside,
+} from '../../core/index.ts'
+import { folderNameOf, readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
+import type { Request, Result } from '../operations.ts'
 import { copyTree } from '../transfer/copy.ts'
 import { pathTree } from '../transfer/path-tree.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
@@ -149,17 +155,10 @@ export class Checkpoints {
   }
 }
 
-/** A file or folder directly in the folder of the checkpoints. */
-interface Settled {
-  readonly name: string
-  /** Changes with the content. */
-  readonly stamp: string
-}
-
-/** @returns the entries that have not changed for a while and are not open for writing. Each entry is judged independently. */
-export function listSettledCheckpoints(folder: string, nowMs: number): readonly Settled[] {
+/** Lists each direct entry of `folder` that is idle and not open for writing. Its `stamp` changes with its content. */
+export function listSettledCheckpoints(folder: string, nowMs: number): Result<'settled'> {
   // The program may not have created the folder yet.
-  const names = tryRead(() => readdirSync(folder)) ?? []
+  const names = tryOrUndefined(() => readdirSync(folder)) ?? []
   const found = names.slice(0, LIMITS.checkpointsMax).flatMap((name) => {
     const { count, bytes, newestMs } = sizeOf(join(folder, name))
     const isSettled = nowMs - newestMs >= LIMITS.checkpointSettledMs
@@ -167,10 +166,7 @@ export function listSettledCheckpoints(folder: string, nowMs: number): readonly 
   })
   if (found.length === 0) return []
   const written = [...filesOpenForWriting(folder).keys()]
-  return found.filter(({ name }) => {
-    const path = join(folder, name)
-    return !written.some((file) => file === path || file.startsWith(`${path}/`))
-  })
+  return found.filter(({ name }) => !written.some((file) => isAtOrBelow(file, join(folder, name))))
 }
 
 interface Size {
@@ -187,13 +183,10 @@ function sizeOf(path: string): Size {
       bytes: stats.isFile() ? stats.size : 0,
       newestMs: Math.max(stats.mtimeMs, stats.ctimeMs),
     }
-    return stats.isDirectory()
-      ? readdirSync(path)
-          .map((name) => sizeOf(join(path, name)))
-          .reduce(add, own)
-      : own
+    const names = stats.isDirectory() ? readdirSync(path) : []
+    return names.map((name) => sizeOf(join(path, name))).reduce(add, own)
   } catch {
-    // It was renamed or deleted a moment ago.
+    // The path was renamed or deleted a moment ago.
     return { count: 0, bytes: 0, newestMs: Number.POSITIVE_INFINITY }
   }
 }

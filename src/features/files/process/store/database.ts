@@ -3,8 +3,8 @@
 import { mkdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
-import { CodedError, MiB } from '../../../../base/index.ts'
-import { readDiskSpace, tryRead, writeError } from '../disk.ts'
+import { CodedError, MiB, tryOrUndefined } from '../../../../base/index.ts'
+import { readDiskSpace, writeError } from '../disk.ts'
 
 const SCHEMA = `PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
 CREATE TABLE IF NOT EXISTS results (revision INTEGER PRIMARY KEY AUTOINCREMENT, folder, id, task INTEGER, state, atUnixMs, body);
@@ -33,7 +33,7 @@ export class Database {
       return statement.all(...values) as Row[]
     } catch (cause) {
       // SQLite has several codes for a full disk.
-      const isFull = (tryRead(() => readDiskSpace(dirname(this.file)).freeBytes) ?? MiB) < MiB
+      const isFull = (tryOrUndefined(() => readDiskSpace(dirname(this.file)).freeBytes) ?? MiB) < MiB
       throw isFull
         ? new CodedError('files.disk_full', { path: this.file }, { cause })
         : writeError(cause, this.file)

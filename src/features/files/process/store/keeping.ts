@@ -49,14 +49,8 @@ export async function receiveSnapshot(
     const begun = statIfExists(`${staging.folder}/${path}`)
     const basis = begun === undefined ? content.findSimilar(entry) : undefined
     const stats = basis === undefined ? begun : statIfExists(basis)
-    return [
-      {
-        index,
-        entry: { ...entry, path },
-        present: stats && fileEntry(stats, path, 0),
-        ...(basis && { basis }),
-      },
-    ]
+    const present = stats && fileEntry(stats, path, 0)
+    return [{ index, entry: { ...entry, path }, present, ...(basis && { basis }) }]
   })
   const { asBasis } = await transfer.receive(files, { folder: staging.folder, placed })
   for (const file of files)

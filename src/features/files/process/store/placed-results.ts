@@ -16,7 +16,7 @@ interface PlacedResult {
   /** The id of the task, negated for a file that was fetched before the task had succeeded. */
   readonly task: number
   readonly node: string
-  /** It was placed after the newest snapshot of its folder. */
+  /** The result was placed after the newest snapshot of its folder. */
   readonly isNew?: boolean
 }
 export type PlacedResultsByPath = ReadonlyMap<string, PlacedResult>
@@ -58,14 +58,8 @@ export class PlacedResults {
   track(folder: string, placed: ReadonlyMap<string, Stamps>, by: Pick<PlacedResult, 'task' | 'node'>): void {
     const results = Array.from(placed, ([path, origin]): [string, PlacedResult] => {
       const now = statIfExists(join(folder, path))
-      return [
-        path,
-        {
-          ...by,
-          local: stampsOf(now?.isDirectory() ? NO_STAMPS : (now ?? DELETED)),
-          origin: stampsOf(origin),
-        },
-      ]
+      const local = stampsOf(now?.isDirectory() ? NO_STAMPS : (now ?? DELETED))
+      return [path, { ...by, local, origin: stampsOf(origin) }]
     })
     this.write(folder, results, 'REPLACE')
   }

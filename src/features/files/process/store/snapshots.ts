@@ -1,6 +1,6 @@
 import { existsSync, lstatSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined as tryRead } from '../../../../base/index.ts'
 import {
   describePaths,
   type Entry,
@@ -14,7 +14,7 @@ import {
   LayeredFolder,
   smallestWithin,
 } from '../../core/index.ts'
-import { statIfExists, tryRead } from '../disk.ts'
+import { statIfExists } from '../disk.ts'
 import type { KeptTree } from '../kept-trees.ts'
 import type { Request, ScanRequest, ScanSummary } from '../operations.ts'
 import { compareFileContents, mergeFiles, type SentEntry } from '../placing/versions.ts'

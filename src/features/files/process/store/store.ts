@@ -10,7 +10,7 @@
 
 import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { LIMITS } from '../../../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   decodeManifest,
   type Entry,
@@ -21,7 +21,7 @@ import {
   isInIdRanges,
   usableBytes,
 } from '../../core/index.ts'
-import { folderNameOf, namesIn, readDiskSpace, statIfExists, tryRead } from '../disk.ts'
+import { folderNameOf, namesIn, readDiskSpace, statIfExists } from '../disk.ts'
 import { type KeptTree, KeptTrees } from '../kept-trees.ts'
 import { unpackSnapshot } from '../migrations/packs.ts'
 import { KeyedSerialQueue } from '../turns.ts'
@@ -156,7 +156,7 @@ export class Store {
     for (const task of namesIn(join(this.root, 'sent')).map(decodeURIComponent)) {
       const tree = existsSync(join(this.sent.folderOf(task), 'ended'))
         ? undefined
-        : tryRead(() => this.sent.find(task))
+        : tryOrUndefined(() => this.sent.find(task))
       if (tree?.snapshot === undefined) continue
       add(tree.entries)
       for (const { manifest, task: maker } of this.log.since(tree.folder, tree.snapshot.since)) {

@@ -190,14 +190,11 @@ class TaskFolder {
 
   /** Ignored results are optional by the same rules as in a scan. */
   private judge(entry: Entry): Entry {
-    const reason =
-      isFile(entry) && this.rulesIn(parentOf(entry.path)).reasonAgainst(nameOf(entry.path), false)
-    if (
-      !isFile(entry) ||
-      !reason ||
-      (this.layers.at(entry.path) && !isOptional(this.layers.at(entry.path) ?? entry))
-    )
-      return entry
+    if (!isFile(entry)) return entry
+    const reason = this.rulesIn(parentOf(entry.path)).reasonAgainst(nameOf(entry.path), false)
+    if (reason === undefined) return entry
+    const current = this.layers.at(entry.path)
+    if (current !== undefined && !isOptional(current)) return entry
     const fits = entry.size < MiB || this.ignoredBytes + entry.size <= LIMITS.resultsUploadedBytesMax
     if (!fits || reason.by?.endsWith('.populiignore')) return { ...entry, isOptional: true }
     this.ignoredBytes += entry.size

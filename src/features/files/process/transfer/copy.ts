@@ -18,10 +18,11 @@ import {
   type Entry,
   type FileEntry,
   foldersAbove,
+  isSameVersion,
   isUnchanged,
   type WantedFile,
 } from '../../core/index.ts'
-import { readNonEmptyText, statIfExists, writeError } from '../disk.ts'
+import { readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
 import type { CopyRequest, CopySummary } from '../operations.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { hashedName } from './blocks.ts'
@@ -92,7 +93,7 @@ function requireEarlierCopy({ to, records, source }: CopyOrder, entries: readonl
   if (statIfExists(to)?.isDirectory() !== true || readdirSync(to).length === 0) return
   const isCopied = (entry: Entry): boolean => {
     const here = entry.kind === 'file' ? statIfExists(`${to}/${entry.path}`) : undefined
-    return entry.kind === 'file' && here?.size === entry.size && Math.abs(here.mtimeMs - entry.mtimeMs) < 1
+    return entry.kind === 'file' && here !== undefined && isSameVersion(here, entry)
   }
   const hasOwnName = (): boolean =>
     statIfExists(join(to, basename(to))) !== undefined && !entries.some(({ path }) => path === basename(to))
@@ -143,7 +144,7 @@ class Copy {
     }
     if (this.isNew && !this.transfer.told.isFile) {
       if (this.transfer.told.about?.isPrivate === true) chmodSync(staging.folder, 0o700)
-      move(staging.folder, this.to)
+      wrapWriteErrors(this.to, () => renameSync(staging.folder, this.to))
     } else
       for (const entry of entries) this.put(entry, staging, differing.get(entry.path), same.has(entry.path))
     for (const [index, entry] of this.placed.entries.entries())
@@ -205,7 +206,7 @@ class Copy {
   /** @param isSame the local file already has this content. */
   private put(entry: Entry, staging: Staging, here: Stats | undefined, isSame: boolean): void {
     const [staged, location] = [`${staging.folder}/${entry.path}`, this.at(entry)]
-    try {
+    wrapWriteErrors(location, () => {
       this.merge?.beforePut(entry, isSame)
       if (entry.kind === 'folder')
         return void mkdirSync(location, { recursive: true, mode: entry.isPrivate ? 0o700 : 0o777 })
@@ -214,9 +215,7 @@ class Copy {
       if (entry.kind === 'file' && isSame)
         utimesSync(location, new Date(), Math.min(entry.mtimeMs, Date.now()) / 1000)
       else renameSync(staged, location)
-    } catch (cause) {
-      throw writeError(cause, location)
-    }
+    })
   }
 
   private at({ path }: Entry): string {
@@ -228,12 +227,4 @@ class Copy {
 function requireFolder(path: string, found = lstatSync(path)): void {
   if (!found.isDirectory())
     throw new CodedError('files.unwritable', { path, reason: 'there is something else with this name' })
-}
-
-function move(from: string, to: string): void {
-  try {
-    renameSync(from, to)
-  } catch (cause) {
-    throw writeError(cause, to)
-  }
 }

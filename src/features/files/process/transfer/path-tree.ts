@@ -1,8 +1,8 @@
-import { realpathSync, type Stats, statSync } from 'node:fs'
+import { realpathSync, statSync } from 'node:fs'
 import { basename, dirname, relative } from 'node:path'
-import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, linkStaysInside } from '../../core/index.ts'
-import { readError, staysInsideFolder, tryRead } from '../disk.ts'
+import { readError, staysInsideFolder, wrapReadErrors } from '../disk.ts'
 import { fileEntry, folderEntry, isPrivate, walk } from '../walk.ts'
 import { ServedTree } from './served-tree.ts'
 
@@ -11,7 +11,7 @@ import { ServedTree } from './served-tree.ts'
  * dangle on the other machine.
  */
 export function pathTree(path: string, deleted: readonly string[] = []): ServedTree {
-  const stats = statsOf(path)
+  const stats = wrapReadErrors(path, () => statSync(path))
   // A log that is being written can be copied.
   const how = { isFollowed: true, tolerates: 'growth' } as const
   if (stats.isDirectory()) {
@@ -29,7 +29,7 @@ export function pathTree(path: string, deleted: readonly string[] = []): ServedT
 export function confinedPathTree(within: string, path: string): ServedTree {
   if (!staysInsideFolder(within, relative(within, path)))
     throw new CodedError('files.changed', { path: basename(path) })
-  const stats = statsOf(path)
+  const stats = wrapReadErrors(path, () => statSync(path))
   const how = { within, tolerates: 'growth' } as const
   if (!stats.isDirectory()) {
     const entries = [fileEntry(stats, basename(path), Date.now())]
@@ -39,21 +39,13 @@ export function confinedPathTree(within: string, path: string): ServedTree {
   return new ServedTree({ ...how, folder: path, entries })
 }
 
-function statsOf(path: string): Stats {
-  try {
-    return statSync(path)
-  } catch (cause) {
-    throw readError(cause, path)
-  }
-}
-
 /** @param around the folders already being listed. Following a link back to one of them would loop forever. */
 function listed(folder: string, around: readonly string[], skip: (path: string) => void): Entry[] {
   return walk(folder, undefined, skip).flatMap((entry) => {
     if (entry.kind !== 'link' || linkStaysInside(entry.path, entry.target)) return entry
     const location = `${folder}/${entry.path}`
     // The link may dangle, form a loop, or lead to a folder that this account may not enter.
-    const stats = tryRead(() => statSync(location))
+    const stats = tryOrUndefined(() => statSync(location))
     if (stats?.isFile() === true) return fileEntry(stats, entry.path, Date.now())
     const real = stats?.isDirectory() === true ? realpathSync(location) : undefined
     if (stats === undefined || real === undefined || around.some((one) => `${one}/`.startsWith(`${real}/`))) {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { z } from 'zod'
-import { bytesSchema, decode, encode } from '../../../../base/index.ts'
+import { bytesSchema, decode, encode, tryOrUndefined } from '../../../../base/index.ts'
 import {
   decodeManifest,
   type Entry,
@@ -9,7 +9,7 @@ import {
   type Stamps,
   stampsAt,
 } from '../../core/index.ts'
-import { tryRead, writeViaRename } from '../disk.ts'
+import { writeViaRename } from '../disk.ts'
 
 const STAMPS = 4
 
@@ -47,9 +47,9 @@ export class PlacedTree {
     return placed
   }
 
-  /** @returns `undefined` when there is none, or when it cannot be read: then everything is compared by its content. */
+  /** @returns `undefined` if the record is missing or unreadable. All files are then compared by content. */
   static read(path: string): PlacedTree | undefined {
-    return tryRead(() => PlacedTree.decode(readFileSync(path)))
+    return tryOrUndefined(() => PlacedTree.decode(readFileSync(path)))
   }
 
   static decode(bytes: Uint8Array): PlacedTree | undefined {

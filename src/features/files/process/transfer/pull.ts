@@ -1,4 +1,5 @@
 /** Makes a folder equal to a tree that another machine serves. */
+
 import {
   closeSync,
   lstatSync,
@@ -20,7 +21,7 @@ import {
   type WantedFile,
   withDistinctNames,
 } from '../../core/index.ts'
-import { codeOf, makeWritable, removeTree, writeError } from '../disk.ts'
+import { codeOf, makeWritable, removeTree, wrapWriteErrors } from '../disk.ts'
 import type { TransferSource } from '../operations.ts'
 import { walk } from '../walk.ts'
 import { PlacedTree } from './placed.ts'
@@ -74,7 +75,7 @@ interface Target extends ReceiveOptions {
   readonly entries?: readonly Entry[]
   /** Seeds the wanted files with content already on this machine. Called once their folders exist. */
   readonly preload?: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
-  /** Moves aside a non-empty folder whose name is needed. */
+  /** Renames a non-empty folder whose name is needed. */
   readonly moveAway?: (path: string) => void
 }
 
@@ -100,7 +101,7 @@ export async function applyChanges(
 
 /**
  * Prepares a folder for a tree's files: deletes extra entries, and creates the tree's folders and links.
- * @param moveAway moves aside a folder whose name is needed, but that still has machine-specific files.
+ * @param moveAway renames or deletes a folder whose name is needed, but that still has machine-specific files.
  */
 function prepareFolder(
   folder: string,
@@ -108,13 +109,8 @@ function prepareFolder(
   wanted: readonly Entry[],
   moveAway: (path: string) => void = (path) => removeTree(`${folder}/${path}`),
 ): void {
-  const attempt = (path: string, change: (location: string) => void): void => {
-    try {
-      change(`${folder}/${path}`)
-    } catch (cause) {
-      throw writeError(cause, path)
-    }
-  }
+  const attempt = (path: string, change: (location: string) => void): void =>
+    wrapWriteErrors(path, () => change(`${folder}/${path}`))
   // A command may have left read-only folders.
   for (const { kind, path } of remove) if (kind === 'folder') attempt(path, makeWritable)
   for (const { kind, path } of remove)

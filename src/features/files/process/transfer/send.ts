@@ -38,10 +38,7 @@ export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<v
   const reader = new ByteReader()
   reader.attach(socket, false)
   try {
-    const greeting = await reader.payload(
-      await lengthOf(reader, KIND.hello),
-      LIMITS.watchedPathsMax * LIMITS.copyPathCharsMax,
-    )
+    const greeting = await readMessage(reader, KIND.hello, LIMITS.watchedPathsMax * LIMITS.copyPathCharsMax)
     const hello = decode(helloSchema, greeting, 'greeting of a transfer')
     const tree = source(hello)
     const { hash, deleted, isFile, manifest, about } = tree
@@ -55,10 +52,7 @@ export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<v
       ...(hello.has === hash && !about.isPartial ? {} : { manifest }),
     }
     socket.write(encodeTransferMessage(KIND.tree, encode(hello.version === 1 ? told : { ...told, about })))
-    const wanted = readWanted(
-      tree,
-      await reader.payload(await lengthOf(reader, KIND.wanted), WANTED_BYTES_MAX),
-    )
+    const wanted = readWanted(tree, await readMessage(reader, KIND.wanted, WANTED_BYTES_MAX))
     await pipe(new Content(tree, wanted, reader, createBlockTagger(key, hello.version)), (packs) =>
       writePacks(packs, socket),
     )
@@ -70,10 +64,10 @@ export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<v
   }
 }
 
-async function lengthOf(reader: ByteReader, kind: number): Promise<number> {
+async function readMessage(reader: ByteReader, kind: Kind, bytesMax: number): Promise<Buffer> {
   const header = await reader.header()
   if (header.kind !== kind) throw malformed(`message ${header.kind} came instead of ${kind}`)
-  return header.length
+  return reader.payload(header.length, bytesMax)
 }
 
 function readWanted({ entries }: ServedTree, bytes: Uint8Array): Wanted {
@@ -217,7 +211,7 @@ class Content implements AsyncIterable<Buffer> {
 const DATA_BYTES = MiB
 /** The extra KiB holds messages without data when the data fill a pack. */
 const PACK_BYTES = DATA_BYTES + KiB
-/** One is filled while the other is on its way to the socket. */
+/** One pack is filled while the other is written to the socket. */
 const PACKS = 2
 
 /**

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OWN_FOLDER } from '../../core/index.ts'
-import { readNonEmptyText, writeError } from '../disk.ts'
+import { readNonEmptyText, wrapWriteErrors } from '../disk.ts'
 import { type KeptTree, KeptTrees } from '../kept-trees.ts'
 import type { SourceTreeInfo } from './transfer.ts'
 
@@ -12,7 +12,7 @@ const IGNORE = '.gitignore'
 export class Staging {
   /** Where files arrive. */
   readonly folder: string
-  /** The record of what was placed there. */
+  /** The path of the `PlacedTree` record for `folder`. */
   readonly record: string
   private readonly root: string
   private readonly id: string
@@ -24,12 +24,10 @@ export class Staging {
     this.trees = new KeptTrees(this.root)
     this.folder = join(this.trees.folderOf(id), 'tree')
     this.record = join(this.trees.folderOf(id), 'placed')
-    try {
+    wrapWriteErrors(parent, () => {
       mkdirSync(this.folder, { recursive: true })
       if (!readNonEmptyText(join(this.root, IGNORE))) writeFileSync(join(this.root, IGNORE), '*\n')
-    } catch (cause) {
-      throw writeError(cause, parent)
-    }
+    })
   }
 
   /** The downloaded tree, once it is complete. */

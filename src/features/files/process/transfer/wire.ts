@@ -154,7 +154,7 @@ export type TreeMetadata = z.infer<typeof treeMetadataSchema>
 
 export const treeSchema = z.strictObject({
   hash,
-  /** Absent when the receiver has it. */
+  /** Absent if the receiver already has the tree with this hash. */
   manifest: bytesSchema.optional(),
   /** The clock of the source, with which the times in the manifest can be compared. */
   nowMs: z.number(),
