@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { mergeAppended, withDistinctNames } from '../../../../src/features/files/core/index.ts'
 import { CopyRecord } from '../../../../src/features/files/process/copies/copy-record.ts'
+import { FolderWatch } from '../../../../src/os/native/index.ts'
 import { Household } from './household.ts'
 import { write } from './support.ts'
 
@@ -252,5 +253,27 @@ test('members that only add files cost no scan of the whole copy', async () => {
     await mesh.end(member)
     await mesh.fetch(member)
     expect(focus.mock.results.at(-1)?.value?.paths.length).toBeLessThan(10)
+  }
+})
+
+test('array members get the right files and results from a full scan when inotify watches run out', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { 'in/data': 'input', last: 'none' })
+  const { task: partOf } = await mesh.submit()
+  using addFiles = vi.spyOn(FolderWatch.prototype, 'addFiles')
+  using focus = vi.spyOn(CopyRecord.prototype, 'focus')
+  let last = 'none'
+  for (const [task, hasWatches] of Object.entries({ 2: true, 3: false, 4: false })) {
+    if (!hasWatches) addFiles.mockReturnValue(false)
+    const member = await mesh.begin('attic', { task, partOf })
+    expect([read(member.folder, 'in/data'), read(member.folder, 'last')]).toEqual(['input', last])
+    rmSync(join(member.folder, 'in/data'))
+    write(member.folder, { last: task, [`out/${task}`]: task })
+
+    expect(await mesh.end(member)).toMatchObject({ files: 2, deleted: ['in/data'] })
+    expect(focus).toHaveLastReturnedWith(hasWatches ? expect.anything() : undefined)
+    expect((await mesh.fetch(member)).beside).toEqual([])
+    expect([read(mesh.folder, 'last'), read(mesh.folder, `out/${task}`)]).toEqual([task, task])
+    last = task
   }
 })
