@@ -10,7 +10,7 @@ import { isText } from './fields.ts'
 export const GRANT = 0
 export const RENEW = 1
 export const RELEASE = 2
-/** Commands of legacy clients. */
+/** Codes for the lease commands of legacy clients. */
 export const CLIENT_GRANT = 16
 export const CLIENT_RENEW = 17
 export const CLIENT_RELEASE = 18
@@ -76,6 +76,6 @@ function readOfClient([code, leaseId, claimer]: readonly unknown[]): HotCommand 
 const isArray = (value: unknown, length: number): value is readonly unknown[] =>
   Array.isArray(value) && value.length === length
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
-const isPositive = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) > 0
+const isPositive = (value: unknown): value is number => isCount(value) && value > 0
 const isTtl = (value: unknown): value is number =>
   isPositive(value) && value >= LIMITS.leaseTtlMsMin && value <= LIMITS.leaseTtlMsMax

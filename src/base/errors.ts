@@ -35,7 +35,7 @@ export class CodedError extends Error {
     return ERRORS[this.code].exitCode
   }
 
-  /** What the user can do. The detail `meant` adds a "did you mean" suggestion. */
+  /** Tells the user how to fix the error. The detail `meant` adds a "did you mean" suggestion. */
   get hint(): string {
     const { meant } = this.details
     const hint = fill(ERRORS[this.code].hint, this.details)
@@ -75,6 +75,9 @@ class ReceivedError extends CodedError {
 export function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(ERRORS, code)
 }
+
+export const isErrorWithCode = (thrown: unknown, ...codes: readonly ErrorCode[]): thrown is CodedError =>
+  thrown instanceof CodedError && codes.includes(thrown.code)
 
 /** All entries of the registry, for the documentation and for tests. */
 export function errorEntries(): readonly (readonly [ErrorCode, ErrorEntry])[] {

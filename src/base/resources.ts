@@ -16,8 +16,8 @@ export type GpuKind = (typeof GPU_KINDS)[number]
 /** `any`: either kind, but the same for all GPUs of the task. */
 export const GPU_KIND_CHOICES = [...GPU_KINDS, 'any'] as const
 
-const neededSchema = z.object({
-  /** GPUs that only this task may use. Without any, it sees no GPU. */
+const declaredResourcesSchema = z.object({
+  /** The number of GPUs reserved for the task. A task that reserves none sees no GPU. */
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
   /** Workers default to `nvidia`, as older versions do. A submitter sets `amd` if its mesh has only AMD GPUs. */
   gpu_kind: z.enum(GPU_KIND_CHOICES).optional(),
@@ -31,9 +31,9 @@ const neededSchema = z.object({
   memory_mib: z.int().positive().max(LIMITS.commandMemoryMibMax).optional(),
   /** Labels that the node must have, all of them. */
   labels: z.array(z.string().min(1).max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly().optional(),
-  /** Names that the node must have in its `[paths]`. Only these are replaced in the command. Version 0.1 reports no paths, so it gets no such task. */
+  /** Names that the node must have in its `[paths]`. Only the listed names are expanded in the command. Version 0.1 reports no paths, so its nodes get no task with paths. */
   paths: z.array(z.string().min(1).max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().optional(),
-  /** The command runs in a container of this image. Older workers report no container engine, so they get no such task. */
+  /** The command runs in a container of this image. Older workers report no container engine, so they get no task with an image. */
   image: z.string().regex(IMAGE_NAME).max(LIMITS.imageNameCharsMax).optional(),
   min_driver: version.optional(),
   min_cuda: version.optional(),
@@ -53,10 +53,10 @@ const neededSchema = z.object({
     )
     .optional(),
 })
-export type Resources = Readonly<z.output<typeof neededSchema>>
+export type Resources = Readonly<z.output<typeof declaredResourcesSchema>>
 
 /** A GPU requirement without `gpus` implies one GPU. */
-export const resourcesSchema = neededSchema.transform((needed): Resources => {
+export const resourcesSchema = declaredResourcesSchema.transform((needed): Resources => {
   const { gpus, gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu } = needed
   const aboutGpus = [gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu]
   const asksForOne = gpus === undefined && aboutGpus.some((value) => value !== undefined && value !== false)

@@ -6,6 +6,7 @@ import type { RunRequest } from '../node/control/index.ts'
 import type { ArrayIndices } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { checkNodeSupportsOptions, isOlderNode } from './older-node.ts'
+import { listGivenOptions } from './options.ts'
 import { printable } from './render/index.ts'
 import { reasonText } from './render/task.ts'
 
@@ -16,7 +17,7 @@ export interface ArrayOptions {
   readonly atOnce?: number
 }
 
-/** The default of version 0.2, whose node needs the number in each request. */
+/** The default of `--at-once` in version 0.2. A node of that version requires `atOnce` in every array request. */
 const OLDER_AT_ONCE = 4
 
 /** @returns the request with its array, if the options ask for one. @throws CodedError */
@@ -26,7 +27,7 @@ export async function applyArrayOptions(
   request: RunRequest,
 ): Promise<RunRequest> {
   const { array, each, everywhere, atOnce = array?.atOnce } = options
-  const [kind, other] = given({ '--array': array, '--each': each, '--everywhere': everywhere })
+  const [kind, other] = listGivenOptions({ '--array': array, '--each': each, '--everywhere': everywhere })
   if (kind === undefined && atOnce !== undefined)
     throw new CodedError('input.invalid', {
       field: '--at-once',
@@ -55,7 +56,7 @@ export async function applyArrayOptions(
   return { ...request, array: { indices: [[1, machines.length]], atOnce, machines } }
 }
 
-/** Users of GNU parallel expect these placeholders to be replaced. A script may use braces for its own purposes. */
+/** Warns about GNU parallel placeholders that will not be replaced. Arguments with spaces are skipped, because braces are normal in inline scripts. */
 function placeholderWarning(kind: string, argv: readonly string[]): string | undefined {
   const words = argv.filter((word) => !/\s/.test(word))
   const [column] = /(?<!\$)\{\d+[./]*\}/.exec(words.join(' ')) ?? []
@@ -72,12 +73,9 @@ function placeholderWarning(kind: string, argv: readonly string[]): string | und
   )
 }
 
-const given = (options: Readonly<Record<string, unknown>>): readonly string[] =>
-  Object.keys(options).filter((name) => options[name] !== undefined)
-
 /** @throws CodedError `task.options_clash` when any option in `others` was given. */
 export function refuseConflictingOptions(option: string, others: Readonly<Record<string, unknown>>): void {
-  const [other] = given(others)
+  const [other] = listGivenOptions(others)
   if (other !== undefined) throw new CodedError('task.options_clash', { option, other })
 }
 

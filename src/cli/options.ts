@@ -80,7 +80,6 @@ export const repeatableOption = <Value>(read: (text: string) => Value) =>
 export const numberOption = (flag: string, max: number, min = 0) =>
   createOptionParser(flag, integerKind(min, max))
 
-/** The reason for an order. */
 export const reasonOption = createOptionParser(
   '--reason',
   textKind(`1 to ${LIMITS.orderReasonCharsMax} characters`, LIMITS.orderReasonCharsMax),
@@ -113,3 +112,6 @@ export const usualDataDirectory = ({ env }: CliIo): string =>
   join(env['XDG_DATA_HOME'] || join(env['HOME'] || homedir(), '.local', 'share'), 'populi')
 
 export const attemptOption = numberOption('--attempt', Number.MAX_SAFE_INTEGER, 1)
+
+export const listGivenOptions = (options: Readonly<Record<string, unknown>>): readonly string[] =>
+  Object.keys(options).filter((name) => options[name] !== undefined)

@@ -2,6 +2,7 @@
  * The messages with which a machine joins the mesh over HTTP. The legacy interface does not have them. `node/identity` checks what the fields prove.
  * Bytes are base64url in JSON and `Uint8Array` in the program.
  */
+
 import { z } from 'zod'
 import {
   type InviteId,
@@ -12,24 +13,18 @@ import {
   peerId,
   type ScopeId,
   scopeId,
+  tryOrUndefined,
 } from '../base/index.ts'
 import { base64urlBytesSchema } from './bytes-text.ts'
 
 const INVITE_ID = /^[a-z2-7]{26}$/
 const MULTIADDR = /^\/[\x21-\x7e]+$/
 
-/** The schema of an id that `check` accepts. */
+/** A schema for the ids for which `check` does not throw. */
 function id<Id extends string>(check: (value: string) => Id, message: string) {
-  const schema = z.custom<Id>((value) => {
-    if (typeof value !== 'string') return false
-    try {
-      check(value)
-      return true
-    } catch {
-      return false
-    }
-  }, message)
-  return schema.meta({ type: 'string', description: message })
+  const isValid = (value: unknown): boolean =>
+    typeof value === 'string' && tryOrUndefined(() => check(value)) !== undefined
+  return z.custom<Id>(isValid, message).meta({ type: 'string', description: message })
 }
 
 export const enrolRequestSchema = z.object({

@@ -1,12 +1,13 @@
 /**
  * Adds the folders of the account's login shell to the `PATH` of commands (ADR 0039). The shell runs once, and again when a profile
- * has changed or a program is missing, so that a task does not pay for it.
+ * has changed or a program is missing, so that tasks do not wait for a shell to start.
  */
+
 import { spawn } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
-import { LIMITS, type Logger } from '../base/index.ts'
+import { LIMITS, type Logger, tryOrUndefined } from '../base/index.ts'
 import { DEFAULT_SEARCH_PATH, isFile } from './find-program.ts'
 
 /** Always added, because shell profiles add these folders only if they exist at login. */
@@ -75,7 +76,7 @@ export class LoginPath {
     return this.probe?.isDue === false ? this.probe.due : undefined
   }
 
-  /** A script has not found a program, so the next command asks the shell again. */
+  /** Makes the next `refresh` rerun the login shell. Called when a script could not find a program. */
   markStale(): void {
     if (!this.hasFailed) this.stamp = undefined
   }
@@ -160,11 +161,7 @@ function takeBeforeSystem(folders: readonly string[]): readonly string[] {
 }
 
 function changeTimeOf(path: string): number | undefined {
-  try {
-    return statSync(path, { throwIfNoEntry: false })?.ctimeMs
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => statSync(path, { throwIfNoEntry: false })?.ctimeMs)
 }
 
 function killGroup(pid: number): void {

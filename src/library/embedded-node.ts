@@ -71,7 +71,7 @@ interface TaskOptions {
   /** The hardware that the task needs, and how it waits for placement. */
   readonly demand?: Demand
   /**
-   * What happens when the chosen node cannot finish the task: `local` runs it on this node, `none` lets it fail, and
+   * Applies when the chosen node cannot finish the task: `local` runs the task on this node, `none` lets it fail, and
    * `wait` waits for that node. By default the task acts as with `none` if it has `on` or calls a function that is not
    * registered here, and as with `local` otherwise. Unless `local` or `none` is given, it may be bound to its node, and
    * then needs no lease authority.
@@ -290,7 +290,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
     if (refusal !== undefined) throw refusal
     if (config.witness) throw new CodedError('node.witness')
     checkRequestedNode(call.on, registry.names())
-    const demand = checkedDemand(call.demand)
+    const demand = parseRequirements(call.demand)
     const mayRunHere = 'command' in call || functions.has(call.function)
     return {
       work: 'command' in call ? commandWork(call) : functionWork(call),
@@ -347,7 +347,7 @@ function warnOfUnused(call: object): void {
   }
 }
 
-function checkedDemand(demand: Demand = {}): Demand {
+function parseRequirements(demand: Demand = {}): Demand {
   refuseMisspelt(demand, Object.keys(demandSchema.shape), 'the demand of a task')
   refuseMisspelt(demand.resources ?? {}, Object.keys(resourcesSchema.in.shape), 'the resources of a task')
   const { data, error } = demandSchema.safeParse(demand)

@@ -29,12 +29,12 @@ export class Accusations {
     this.waiting.set(member, { incarnation: member.incarnation, what })
   }
 
-  /** Sends the waiting accusations if it is time. */
+  /** Publishes the waiting accusations, at most once per `accusationBatchMs`. */
   flush(): void {
     if (this.waiting.size === 0) return
-    const { now, agenda, options } = this.context
+    const { now, timers, options } = this.context
     if (now < this.nextAt) {
-      if (!this.timer.isSet) agenda.set(this.timer, this.nextAt)
+      if (!this.timer.isSet) timers.set(this.timer, this.nextAt)
       return
     }
     this.nextAt = bootMs(now + options.accusationBatchMs)

@@ -12,20 +12,13 @@ import type { Records } from './records.ts'
 import type { Suspicions } from './suspicions.ts'
 import type { Table } from './table.ts'
 
-interface HearingParts {
-  readonly context: Context
-  readonly table: Table
-  readonly records: Records
-  readonly suspicions: Suspicions
-}
-
 export class MemberUpdateHandler {
   private readonly context: Context
   private readonly table: Table
   private readonly records: Records
   private readonly suspicions: Suspicions
 
-  constructor({ context, table, records, suspicions }: HearingParts) {
+  constructor(context: Context, table: Table, records: Records, suspicions: Suspicions) {
     this.context = context
     this.table = table
     this.records = records
@@ -37,11 +30,12 @@ export class MemberUpdateHandler {
     member.heardAt = this.context.now
     member.lastSeen = this.context.now
     recordDirectMessage(this.context, member)
-    if (incarnation !== undefined && this.speaks(member, incarnation)) this.tellOfDoubt(member)
+    if (incarnation !== undefined && this.learnIncarnation(member, incarnation))
+      this.notifyOfAccusation(member)
   }
 
   heartbeat(member: Member, { incarnation, sequence, recordVersion, record, change }: Heartbeat): void {
-    if (!this.speaks(member, incarnation)) return
+    if (!this.learnIncarnation(member, incarnation)) return
     if (record !== undefined && record.peer === member.peer) this.records.take(record)
     else if (record !== undefined) this.context.ignored.foreignRecord += 1
     if (change !== undefined) this.records.change(member, change)
@@ -51,14 +45,16 @@ export class MemberUpdateHandler {
     }
     member.sequence = sequence
     member.lastSeen = this.context.now
-    if (member.isThere) member.updateAt = this.context.now
-    if (recordVersion > member.recordVersion && member.isThere) this.askForRecord(member)
-    this.tellOfDoubt(member)
+    if (member.isLive) member.knownAliveAt = this.context.now
+    if (recordVersion > member.recordVersion && member.isLive) this.askForRecord(member)
+    this.notifyOfAccusation(member)
   }
 
   leave(member: Member, { incarnation }: Leave): void {
-    if (!isPlausibleIncarnation(incarnation)) this.context.ignored.stale += 1
-    else if (this.table.learn(member, { incarnation, status: 'left' }, 'leave')) {
+    if (
+      isPlausibleIncarnation(incarnation) &&
+      this.table.learn(member, { incarnation, status: 'left' }, 'leave')
+    ) {
       member.lastSeen = this.context.now
       this.suspicions.prober.forget(member)
     } else this.context.ignored.stale += 1
@@ -81,14 +77,14 @@ export class MemberUpdateHandler {
       this.context.ignored.stale += 1
   }
 
-  /** `member` answered `from`, which had probed it for this node. */
+  /** Handles a successful indirect probe: `from` has pinged `member` on behalf of this node and received an ack. */
   relayed(from: Member, member: Member | undefined, incarnation: Incarnation): void {
     if (member === undefined || !isPlausibleIncarnation(incarnation)) this.context.ignored.stale += 1
     else this.table.learn(member, { incarnation, status: 'alive' }, 'told', from.peer)
   }
 
   /** Records the incarnation that `member` reports for itself. @returns whether it is the newest known one. */
-  private speaks(member: Member, incarnation: Incarnation): boolean {
+  private learnIncarnation(member: Member, incarnation: Incarnation): boolean {
     if (!isPlausibleIncarnation(incarnation) || incarnation < member.incarnation) {
       this.context.ignored.stale += 1
       return false
@@ -100,7 +96,7 @@ export class MemberUpdateHandler {
   }
 
   /** Notifies the member of an accusation against it, which it may not know about. */
-  private tellOfDoubt(member: Member): void {
+  private notifyOfAccusation(member: Member): void {
     if (member.isConnected || member.isNeighbour) this.suspicions.tell(member)
   }
 

@@ -11,10 +11,10 @@
  * accuses any member. Rejected: a "was suspended" input from the driver, which notices sleep but neither SIGSTOP nor a
  * hung event loop, and could come after the first late message.
  */
-import { assert, type BootMs, type PeerId, type Random, unreachable } from '../base/index.ts'
+import { assert, type BootMs, type PeerId, unreachable } from '../base/index.ts'
 import { Accusations } from './accusations.ts'
 import { Beacon, type SignRecord } from './beacon.ts'
-import { Context } from './context.ts'
+import { Context, type ContextInit } from './context.ts'
 import type {
   IgnoredMessages,
   MemberRoster,
@@ -25,7 +25,6 @@ import type {
 import type { GossipMessage } from './gossip.ts'
 import { MemberUpdateHandler } from './hearing.ts'
 import type { Member } from './member.ts'
-import type { MembershipOptions } from './options.ts'
 import { Records, type VerifyRecord } from './records.ts'
 import { Relays } from './relays.ts'
 import type { StreamMessage } from './stream-messages.ts'
@@ -33,17 +32,11 @@ import { Suspicions } from './suspicions.ts'
 import { AntiEntropy } from './sync.ts'
 import { Table } from './table.ts'
 
-interface MembershipInit {
-  readonly self: PeerId
+interface MembershipInit extends ContextInit {
   /** Higher than in any earlier generation of this node; the driver keeps it on disk. At least 1. */
   readonly life: number
-  readonly options: MembershipOptions
-  /** The options for distant members. Defaults to `options`. */
-  readonly farOptions?: MembershipOptions | undefined
-  /** Includes this node. */
+  /** Must include this node. */
   readonly roster: MemberRoster
-  readonly random: Random
-  readonly now: BootMs
   /** Signs with this node's key. */
   readonly signRecord: SignRecord
   /** Verifies a signature with the public key of `peer`. */
@@ -61,7 +54,7 @@ export class Membership {
   private readonly relays: Relays
   private readonly records: Records
   private readonly beacon: Beacon
-  private readonly hearing: MemberUpdateHandler
+  private readonly updates: MemberUpdateHandler
   private readonly antiEntropy: AntiEntropy
   private connections = 0
   private hasLeft = false
@@ -81,8 +74,8 @@ export class Membership {
     this.records = new Records(context, table, init.verifyRecord)
     this.beacon = new Beacon(context, table, init.life, init.signRecord)
     const { beacon, records, suspicions } = this
-    this.hearing = new MemberUpdateHandler({ context, table, records, suspicions })
-    this.antiEntropy = new AntiEntropy({ context, table, beacon, records, suspicions })
+    this.updates = new MemberUpdateHandler(context, table, records, suspicions)
+    this.antiEntropy = new AntiEntropy(context, table, beacon, records, suspicions)
   }
 
   /** @throws CodedError `limit.exceeded` for a `record` above `LIMITS.nodeRecordBytesMax`. */
@@ -100,7 +93,7 @@ export class Membership {
 
   /** When `tick` has something to do next. Infinite after `leave`. May change with each call. */
   get dueAt(): BootMs {
-    return this.context.agenda.dueAt
+    return this.context.timers.dueAt
   }
 
   /** All peers of the roster, in its order. */
@@ -136,7 +129,7 @@ export class Membership {
   private advance(now: BootMs): void {
     const { context } = this
     assert(now >= context.now, 'the clock does not go back')
-    const lateMs = now - context.agenda.dueAt
+    const lateMs = now - context.timers.dueAt
     context.now = now
     const { options } = context
     if (lateMs < options.lateMs) return
@@ -149,7 +142,7 @@ export class Membership {
   }
 
   private comeBack(): void {
-    this.context.backAt = this.context.now
+    this.context.resumedAt = this.context.now
     this.relays.clear()
     this.suspicions.reconsider()
     this.antiEntropy.catchUp()
@@ -159,12 +152,8 @@ export class Membership {
   /** Fires the due timers and returns the effects of the call. */
   private finish(): readonly MembershipEffect[] {
     const { context } = this
-    for (
-      let due = context.agenda.takeDue(context.now);
-      due !== undefined;
-      due = context.agenda.takeDue(context.now)
-    )
-      due.fire()
+    const { timers, now } = context
+    for (let due = timers.takeDue(now); due !== undefined; due = timers.takeDue(now)) due.fire()
     if (!this.hasLeft) {
       if (this.table.refreshNeighbours()) {
         const { neighbours } = this.table
@@ -194,7 +183,7 @@ export class Membership {
       case 'leave':
         this.hasLeft = true
         this.beacon.leave()
-        this.context.agenda.clear()
+        this.context.timers.clear()
         return
       default:
         return unreachable(input)
@@ -206,18 +195,18 @@ export class Membership {
     if (from === undefined) return
     switch (message.type) {
       case 'heartbeat':
-        return this.hearing.heartbeat(from, message)
+        return this.updates.heartbeat(from, message)
       case 'leave':
-        return this.hearing.leave(from, message)
+        return this.updates.leave(from, message)
       case 'suspect':
         for (const { peer: accused, incarnation, evidence } of message.members)
           if (accused === this.context.self) this.beacon.accused(incarnation)
-          else this.hearing.suspect(from, accused, incarnation, evidence)
+          else this.updates.suspect(from, accused, incarnation, evidence)
         return
       case 'dead':
         for (const { peer: accused, incarnation } of message.members)
           if (accused === this.context.self) this.beacon.accused(incarnation)
-          else this.hearing.dead(from, accused, incarnation)
+          else this.updates.dead(from, accused, incarnation)
         return
       default:
         return unreachable(message)
@@ -227,35 +216,29 @@ export class Membership {
   private message(peer: PeerId, message: StreamMessage): void {
     const from = this.sender(peer)
     if (from === undefined) return
+    // The incarnation in a `relayed` message is that of the probed member, not of the sender.
+    const hasOwnIncarnation = message.type === 'ping' || message.type === 'ack'
+    this.updates.directly(from, hasOwnIncarnation ? message.incarnation : undefined)
     switch (message.type) {
       case 'ping':
-        this.hearing.directly(from, message.incarnation)
         if (message.accused !== undefined) this.beacon.accused(message.accused)
         return this.relays.answer(from, message)
       case 'ack':
-        this.hearing.directly(from, message.incarnation)
         this.suspicions.prober.acked(from, message)
         return this.relays.acked(from, message)
       case 'ping_req':
-        this.hearing.directly(from)
         return this.relays.ask(from, message)
       case 'relayed':
-        this.hearing.directly(from)
-        return this.hearing.relayed(from, this.suspicions.prober.relayed(message), message.incarnation)
+        return this.updates.relayed(from, this.suspicions.prober.relayed(message), message.incarnation)
       case 'nack':
-        this.hearing.directly(from)
         return this.suspicions.prober.nacked(message.number)
       case 'sync':
-        this.hearing.directly(from)
         return this.antiEntropy.hearSync(from, message)
       case 'rows':
-        this.hearing.directly(from)
         return this.antiEntropy.hearRows(from, message)
       case 'want':
-        this.hearing.directly(from)
         return this.records.answer(from, message.peers)
       case 'records':
-        this.hearing.directly(from)
         for (const signed of message.records) this.records.take(signed)
         return
       default:
@@ -287,7 +270,7 @@ export class Membership {
     if (member === undefined || !member.isConnected) return
     member.isConnected = false
     this.connections -= 1
-    if (!member.isNeighbour || !member.isThere) return
+    if (!member.isNeighbour || !member.isLive) return
     // A stall of this process breaks connections even to healthy peers.
     const isOurFault = this.context.now - this.lateAt < this.context.options.probePeriodMs
     member.hasClosed = byPeer && !isOurFault

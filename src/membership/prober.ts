@@ -18,7 +18,7 @@ import { firstIncarnation, generationOf } from './incarnation.ts'
 import type { Member } from './member.ts'
 import { Probe } from './probe.ts'
 import { RoundTrip } from './rtt.ts'
-import type { Ack, PingReq, Relayed } from './stream-messages.ts'
+import type { Ack, Ping, PingReq, Relayed } from './stream-messages.ts'
 import type { Table } from './table.ts'
 
 /** The fraction of a probe's remaining time after which a nack is sent. The rest allows for the nack's delivery. */
@@ -59,7 +59,7 @@ export class Prober {
   }
 
   /** The number of in-flight probes whose target is not a neighbour. */
-  get awayCount(): number {
+  get nonNeighbourProbeCount(): number {
     let count = 0
     for (const member of this.underWay.values()) if (!member.isNeighbour) count += 1
     return count
@@ -84,24 +84,20 @@ export class Prober {
     probe.isAccusing = isAccused(member)
     this.underWay.set(probe.number, member)
     const lengthMs = this.arm(member, probe)
-    context.emit({
-      type: 'send',
-      peer: member.peer,
-      patienceMs: lengthMs,
-      message: {
-        type: 'ping',
-        number: probe.number,
-        incarnation: this.table.self.incarnation,
-        ...(probe.isAccusing ? { accused: member.incarnation } : {}),
-      },
-    })
+    const ping: Ping = {
+      type: 'ping',
+      number: probe.number,
+      incarnation: this.table.self.incarnation,
+      ...(probe.isAccusing ? { accused: member.incarnation } : {}),
+    }
+    context.send(member.peer, ping, lengthMs)
   }
 
   /** Restarts the probe's timer with its full duration. @returns that duration in ms. */
   private arm(member: Member, probe: Probe): number {
     const { context } = this
     const { factor } = context.health
-    const { closedProbeMs, probePeriodMs } = context.timeoutWith(member)
+    const { closedProbeMs, probePeriodMs } = context.timeoutsFor(member)
     const timeoutMs = this.timeoutMs(member)
     const lengthMs = (probe.isHurried ? Math.max(closedProbeMs, timeoutMs) : probePeriodMs) * factor
     probe.factor = factor
@@ -149,7 +145,7 @@ export class Prober {
   /** @returns the member that the answer is about, if a probe of it is under way. */
   relayed({ number, heardDirectly }: Relayed): Member | undefined {
     const member = this.underWay.get(number)
-    // The probe continues, because a slow answer is no fault of the link.
+    // Keep waiting for the direct ack, which may only be slow. Ending the probe now would count as a link fault.
     if (member?.probe !== undefined) member.probe.relayed = heardDirectly || member.probe.relayed === true
     return member
   }
@@ -171,7 +167,7 @@ export class Prober {
   /** Restarts the in-flight probes, because this process was suspended and could not receive their acks. */
   restart(): void {
     for (const member of [...this.underWay.values()]) {
-      if (member.probe !== undefined) this.end(member.probe)
+      this.forget(member)
       this.start(member)
     }
   }
@@ -193,7 +189,7 @@ export class Prober {
       const member = this.rotation[this.next]
       if (isShared && member?.isFar === true && member.probe?.isUnderWay !== true) return
       this.next += 1
-      if (member === undefined || !member.isThere || member.probe?.isUnderWay === true) continue
+      if (member === undefined || !member.isLive || member.probe?.isUnderWay === true) continue
       this.start(member, true)
       if (!member.isFar) return
       isShared = true
@@ -201,7 +197,7 @@ export class Prober {
   }
 
   private timeoutMs(member: Member): number {
-    const { probeTimeoutMsMin, probeTimeoutMsMax } = this.context.timeoutWith(member)
+    const { probeTimeoutMsMin, probeTimeoutMsMax } = this.context.timeoutsFor(member)
     return Math.min(
       Math.max(member.roundTrip?.timeoutMs ?? probeTimeoutMsMax, probeTimeoutMsMin),
       probeTimeoutMsMax,
@@ -214,7 +210,7 @@ export class Prober {
     if (!probe.isIndirect) {
       probe.isIndirect = true
       this.askOthers(member, probe)
-      this.context.agenda.set(probe.timer, probe.endsAt)
+      this.context.timers.set(probe.timer, probe.endsAt)
       return
     }
     // Local health has worsened since the probe began, so the probe gets more time.
@@ -225,7 +221,7 @@ export class Prober {
       this.outcomes.answeredOthers(member, probe)
       return
     }
-    this.doubtOneself(member, probe)
+    this.countMissingNacks(member, probe)
     this.outcomes.failed(member, probe)
   }
 
@@ -233,7 +229,7 @@ export class Prober {
    * Lifeguard §IV.A: a missing nack is a sign that this node itself is slow. If there was no other node to ask, the failed probe
    * itself is that sign. Counts once per suspicion.
    */
-  private doubtOneself({ suspicion }: Member, { nacksDue, nacks }: Probe): void {
+  private countMissingNacks({ suspicion }: Member, { nacksDue, nacks }: Probe): void {
     if (suspicion?.evidence !== undefined) return
     this.context.health.worsen(Math.max(0, Math.max(1, nacksDue) - nacks))
   }
@@ -248,23 +244,23 @@ export class Prober {
       patienceMs: leftMs * NACK_PART,
       ...(probe.isAccusing ? { accused: member.incarnation } : {}),
     }
-    for (const { peer, isFar } of this.others(member)) {
+    for (const { peer, isFar } of this.chooseRelays(member)) {
       // The probe of a nearby member may end before a distant node's nack can arrive, so that nack is not expected.
       if (member.isFar || !isFar) probe.nacksDue += 1
-      context.emit({ type: 'send', peer, message, patienceMs: 0 })
+      context.send(peer, message)
     }
   }
 
-  /** Chooses some neighbours at random that seem healthy. */
-  private others(than: Member): Member[] {
+  /** Chooses alive, connected neighbours at random for the indirect probes of `target`. */
+  private chooseRelays(target: Member): Member[] {
     const { random, options } = this.context
     const able = this.table.neighbours.filter(
-      (member) => member !== than && member.status === 'alive' && member.isConnected,
+      (member) => member !== target && member.status === 'alive' && member.isConnected,
     )
     const chosen: Member[] = []
     // A suspected member is probed by all of its witnesses in each period, so one indirect probe each is enough.
     const count =
-      than.suspicion?.evidence === undefined ? options.indirectProbes : Math.min(1, options.indirectProbes)
+      target.suspicion?.evidence === undefined ? options.indirectProbes : Math.min(1, options.indirectProbes)
     while (chosen.length < count && able.length > 0) {
       const [one] = able.splice(random.integer(0, able.length - 1), 1)
       if (one !== undefined) chosen.push(one)
@@ -275,11 +271,11 @@ export class Prober {
   private end(probe: Probe): void {
     probe.isUnderWay = false
     this.underWay.delete(probe.number)
-    this.context.agenda.cancel(probe.timer)
+    this.context.timers.cancel(probe.timer)
   }
 }
 
-/** Whether there is an accusation that the member may not know. */
+/** Whether the member is suspected or considered dead, so that a ping has to carry the accusation. */
 function isAccused({ status, suspicion }: Member): boolean {
   return status === 'dead' || suspicion !== undefined
 }

@@ -17,21 +17,13 @@ import { Timer } from './agenda.ts'
 import type { Beacon } from './beacon.ts'
 import type { Context } from './context.ts'
 import { generationOf, isPlausibleIncarnation } from './incarnation.ts'
-import { type Member, type MemberStatusFact, overrules } from './member.ts'
+import { type Member, overrules } from './member.ts'
 import { syncIntervalMs } from './options.ts'
 import type { Records } from './records.ts'
-import type { Row, Rows, StreamMessage, Sync } from './stream-messages.ts'
+import type { Row, Rows, Sync } from './stream-messages.ts'
 import type { Suspicions } from './suspicions.ts'
 import type { Table } from './table.ts'
 import { bucketOf } from './table-hash.ts'
-
-interface AntiEntropyParts {
-  readonly context: Context
-  readonly table: Table
-  readonly beacon: Beacon
-  readonly records: Records
-  readonly suspicions: Suspicions
-}
 
 export class AntiEntropy {
   private readonly context: Context
@@ -41,7 +33,7 @@ export class AntiEntropy {
   private readonly suspicions: Suspicions
   private readonly timer = new Timer(() => this.takeTurn())
 
-  constructor({ context, table, beacon, records, suspicions }: AntiEntropyParts) {
+  constructor(context: Context, table: Table, beacon: Beacon, records: Records, suspicions: Suspicions) {
     this.context = context
     this.table = table
     this.beacon = beacon
@@ -63,12 +55,13 @@ export class AntiEntropy {
     const own = this.table.hash
     if (hash === own.text) return
     if (buckets === undefined) {
-      this.send(from, { type: 'sync', hash: own.text, buckets: own.buckets })
+      this.context.send(from.peer, { type: 'sync', hash: own.text, buckets: own.buckets })
       return
     }
     const ownBuckets = own.buckets
     const differing = buckets.flatMap((theirs, bucket) => (theirs === ownBuckets[bucket] ? [] : [bucket]))
-    for (const part of this.parts(differing)) this.send(from, { type: 'rows', ...part, isAsking: true })
+    for (const part of this.parts(differing))
+      this.context.send(from.peer, { type: 'rows', ...part, isAsking: true })
   }
 
   hearRows(from: Member, { rows, buckets, isAsking }: Rows): void {
@@ -81,12 +74,12 @@ export class AntiEntropy {
     if (newer.length > 0) this.records.ask(from.peer, newer)
     if (!isAsking) return
     for (const part of this.parts(buckets, (member) => isNewerThan(member, theirs.get(member.peer))))
-      this.send(from, { type: 'rows', ...part, isAsking: false })
+      this.context.send(from.peer, { type: 'rows', ...part, isAsking: false })
   }
 
   private takeTurn(): void {
     this.context.after(this.timer, this.intervalMs)
-    const connected = this.table.neighbours.filter((member) => member.isConnected && member.isThere)
+    const connected = this.table.neighbours.filter((member) => member.isConnected && member.isLive)
     const chosen = connected[this.context.random.integer(0, Math.max(0, connected.length - 1))]
     if (chosen !== undefined) this.compareWith(chosen)
   }
@@ -96,7 +89,7 @@ export class AntiEntropy {
   }
 
   private compareWith(member: Member): void {
-    this.send(member, { type: 'sync', hash: this.table.hash.text })
+    this.context.send(member.peer, { type: 'sync', hash: this.table.hash.text })
   }
 
   /** @returns whether `from` has a newer record of the member. */
@@ -113,7 +106,7 @@ export class AntiEntropy {
     }
     this.believe(from, member, row)
     return (
-      member.isThere &&
+      member.isLive &&
       generationOf(row.incarnation) === generationOf(member.incarnation) &&
       row.recordVersion > member.recordVersion
     )
@@ -130,7 +123,7 @@ export class AntiEntropy {
     }
     // Accept the row's incarnation but not its second-hand suspicion, which the member's neighbours verify by a probe.
     this.table.learn(member, { incarnation, status: 'alive' }, 'anti_entropy', from.peer)
-    if (member.isNeighbour && member.isThere && member.incarnation === incarnation)
+    if (member.isNeighbour && member.isLive && member.incarnation === incarnation)
       this.suspicions.prober.start(member)
   }
 
@@ -157,27 +150,21 @@ export class AntiEntropy {
     }
     return parts
   }
-
-  private send(to: Member, message: StreamMessage): void {
-    this.context.emit({ type: 'send', peer: to.peer, message, patienceMs: 0 })
-  }
 }
 
 function rowOf(member: Member): Row {
-  const { peer, incarnation, status, isThere, recordVersion } = member
+  const { peer, incarnation, status, isLive, recordVersion } = member
   // An `unseen` member has incarnation 0 and no row.
   return {
     peer,
     incarnation,
     status: status === 'unseen' ? 'alive' : status,
-    recordVersion: isThere ? recordVersion : 0,
+    recordVersion: isLive ? recordVersion : 0,
   }
 }
 
 function isNewerThan(member: Member, row: Row | undefined): boolean {
   if (row === undefined) return true
-  const { status, incarnation } = rowOf(member)
-  const own: MemberStatusFact = { status, incarnation }
-  if (overrules(own, row)) return true
-  return member.isThere && incarnation === row.incarnation && member.recordVersion > row.recordVersion
+  if (overrules(rowOf(member), row)) return true
+  return member.isLive && member.incarnation === row.incarnation && member.recordVersion > row.recordVersion
 }

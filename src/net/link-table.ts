@@ -28,7 +28,6 @@ interface LinkTableInit
   readonly onGone: (peer: PeerId, last: LastLink) => void
 }
 
-/** Describes the last connection to a peer. */
 export interface LastLink {
   /** How long the connection lasted after it was confirmed; 0 if it was never confirmed. */
   readonly livedMs: number
@@ -41,7 +40,7 @@ interface Entry {
   connectedAt: BootMs | undefined
 }
 
-/** A connection that the other side may still choose. */
+/** An open connection that waits for the peer with the lower id to select it (`arbitration.ts`). */
 interface Waiting {
   readonly connection: Connection
   readonly timer: NodeJS.Timeout
@@ -51,7 +50,7 @@ export class LinkTable {
   readonly abuse: AbuseLedger
   private readonly init: LinkTableInit
   private readonly entries = new Map<PeerId, Entry>()
-  /** Links that take over from a working one as soon as they are confirmed. */
+  /** New links, each of which replaces its peer's current link once it is confirmed. */
   private readonly successors = new Map<PeerId, Entry>()
   private readonly waiting = new Map<PeerId, Waiting[]>()
   private readonly windows = new Map<string, ReceiveWindow>()
@@ -85,12 +84,8 @@ export class LinkTable {
   }
 
   onConnection(connection: Connection): void {
-    const peer = peerIdOf(connection.remotePeer)
-    if (peer === undefined || !this.mayConnect(peer)) {
-      refuse(connection, 'the peer is not admitted')
-      return
-    }
-    if (connection.status !== 'open') return
+    const peer = this.admit(connection)
+    if (peer === undefined || connection.status !== 'open') return
     if (!isChooser(this.init.self, peer)) this.await(peer, connection)
     else if (this.prefers(peer, connection)) this.use(peer, connection)
     else this.drop(connection)
@@ -110,12 +105,8 @@ export class LinkTable {
   }
 
   onStream(protocol: Protocol, stream: Stream, connection: Connection): void {
-    const peer = peerIdOf(connection.remotePeer)
-    if (peer === undefined || !this.mayConnect(peer)) {
-      refuse(connection, 'the peer is not admitted')
-      return
-    }
-    if (connection.status !== 'open') return
+    const peer = this.admit(connection)
+    if (peer === undefined || connection.status !== 'open') return
     if (this.linkOn(peer, connection) === undefined) {
       if (isChooser(this.init.self, peer)) {
         stream.abort(
@@ -126,6 +117,14 @@ export class LinkTable {
       this.use(peer, connection)
     }
     this.linkOn(peer, connection)?.accept(protocol, stream)
+  }
+
+  /** Returns the remote peer if it may connect. Otherwise closes the connection. */
+  private admit(connection: Connection): PeerId | undefined {
+    const peer = peerIdOf(connection.remotePeer)
+    if (peer !== undefined && this.mayConnect(peer)) return peer
+    refuse(connection, 'the peer is not admitted')
+    return undefined
   }
 
   private linkOn(peer: PeerId, connection: Connection): Link | undefined {

@@ -9,7 +9,7 @@
  * *Window updates.* The same version sends a window update for every data frame that it has read, however small. That
  * is half of all frames, and each has to be encrypted and written, and wakes the peer. Here a stream sends an update when
  * half of its window is used, and doubles the window up to the package's maximum. The credit of our own protocols limits
- * what is under way.
+ * the data in flight.
  */
 import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
@@ -26,11 +26,11 @@ const makeFactory: MakeFactory = yamux({
 export function createYamuxMuxer(...components: Parameters<MakeFactory>): StreamMuxerFactory {
   const factory = makeFactory(...components)
   const create = factory.createStreamMuxer.bind(factory)
-  factory.createStreamMuxer = (connection) => withFewUpdates(create(withQuietSend(connection)))
+  factory.createStreamMuxer = (connection) => withFewUpdates(create(withSendErrorsIgnored(connection)))
   return factory
 }
 
-function withQuietSend(connection: MessageStream): MessageStream {
+function withSendErrorsIgnored(connection: MessageStream): MessageStream {
   const send = connection.send.bind(connection)
   connection.send = (data) => {
     try {

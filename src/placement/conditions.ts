@@ -7,6 +7,7 @@ import { formatSize, REASONS, type Reason } from '../base/index.ts'
 import { capacityConditions } from './capacity.ts'
 import { chooseGpusForTask, type Device, filterAcceptedGpus, kindOf } from './devices.ts'
 import { labelsMissing } from './labels.ts'
+import { GPU_HELD_REASONS } from './passing.ts'
 import type { Candidate, PlacementTask } from './plan.ts'
 
 /** @param against the result of `findObjections`. */
@@ -15,18 +16,22 @@ export function describeRequiredChanges(
   candidate: Candidate,
   against: readonly Reason[],
 ): readonly string[] {
-  const isAboutDevices = against.some((reason) => HOLDING.has(reason))
+  const isAboutDevices = against.some((reason) => GPU_HELD_REASONS.has(reason))
   const known = {
     ...generalConditions(candidate.nodeId),
-    ...lacking(task, candidate),
+    ...taskConditions(task, candidate),
     ...capacityConditions(task, candidate),
   }
-  const conditions = against.flatMap((reason) => (HOLDING.has(reason) ? [] : (known[reason] ?? reason)))
-  return isAboutDevices ? [...conditions, ...freeing(task, candidate.machine?.gpus ?? [])] : conditions
+  const conditions = against.flatMap((reason) =>
+    GPU_HELD_REASONS.has(reason) ? [] : (known[reason] ?? reason),
+  )
+  return isAboutDevices
+    ? [...conditions, ...describeGpusToFree(task, candidate.machine?.gpus ?? [])]
+    : conditions
 }
 
 /** Conditions that compare the needs of the task with the machine. */
-function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reason, string>> {
+function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Record<Reason, string>> {
   const { resources } = task
   const { nodeId: node, machine, reservedFor, sleep } = candidate
   const { gpus = [], driver, cuda, labels = [] } = machine ?? {}
@@ -103,21 +108,8 @@ const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
   gpu_driver_updated: `${node} must be restarted`,
 })
 
-/** Reasons that are about single GPUs: `freeing` says which of them have to become free. */
-const HOLDING: ReadonlySet<Reason> = new Set<Reason>([
-  'gpu_leased',
-  'gpu_foreign_use',
-  'gpu_serving',
-  'gpu_memory_taken',
-  'gpu_quarantined',
-  'gpu_not_quiet',
-  'gpu_driver_silent',
-  'gpu_lost',
-  'gpu_unreadable',
-])
-
 /** Describes which GPUs must be freed for the task to fit, the easiest first. */
-function freeing({ resources }: PlacementTask, gpus: readonly Device[]): readonly string[] {
+function describeGpusToFree({ resources }: PlacementTask, gpus: readonly Device[]): readonly string[] {
   const conditions: string[] = []
   let devices = filterAcceptedGpus(resources, gpus).filter(
     ({ memoryMib }) => memoryMib >= (resources.min_vram_mib ?? 0),
@@ -127,7 +119,7 @@ function freeing({ resources }: PlacementTask, gpus: readonly Device[]): readonl
     .toSorted((one, other) => EFFORT[one.state] - EFFORT[other.state] || other.freeMib - one.freeMib)
   for (const device of held) {
     if (chooseGpusForTask(resources, devices) !== undefined) break
-    conditions.push(freeingOf(device, resources.min_vram_mib ?? 0))
+    conditions.push(describeGpuToFree(device, resources.min_vram_mib ?? 0))
     const freed = { ...device, state: 'free', freeMib: device.memoryMib } as const
     devices = devices.map((one) => (one === device ? freed : one))
   }
@@ -145,7 +137,7 @@ const EFFORT = {
   withheld: 5,
 } as const
 
-function freeingOf(device: Device, vram: number): string {
+function describeGpuToFree(device: Device, vram: number): string {
   const { state, freeMib, heldBy } = device
   const name = nameOf(device)
   const holder = heldBy === undefined ? '' : ` by ${holderText(device, heldBy)}`

@@ -19,7 +19,7 @@ export function findObjections(
   if (task.on !== undefined && candidate.nodeId !== task.on) found.push('not_requested_node')
   // Further objections are irrelevant for a node that cannot run commands.
   if (candidate.runsNoCommands) return [...found, 'worker_runs_no_commands']
-  if (task.group !== undefined) objectToMember(found, task.group.on, candidate)
+  if (task.group !== undefined) objectToGroupRank(found, task.group.on, candidate)
   if (policy.exclude.has(candidate.peer)) found.push('worker_tried_before')
   if (candidate.barredBy !== undefined) found.push(candidate.barredBy)
   const isNamed = (task.on ?? task.group?.on) !== undefined
@@ -30,18 +30,18 @@ export function findObjections(
   if (candidate.isSubmitter) found.push('worker_is_submitter')
   if (task.adminsOnly === true && candidate.hasWorkerRole === true) found.push('worker_not_trusted')
   const isOwn = policy.author === undefined ? isAtHome : candidate.peer === policy.author
-  if (!isOwn) objectToWay(found, task, candidate, policy)
+  if (!isOwn) objectToRemoteWork(found, task, candidate, policy)
   if (!candidate.self) objectToWorker(found, candidate)
   if ((!isOwn || policy.sparesHome === true) && refusesOthers(candidate)) found.push('worker_refuses_remote')
   if (!candidate.self) {
-    // A function is code of the node's owner, and needs no sandbox.
+    // A function call needs no sandbox, because the worker's owner registered its code.
     if (candidate.noSandbox !== undefined && task.function === undefined) found.push(candidate.noSandbox)
     if (task.commandBytes > candidate.commandBytesMax) found.push('command_too_large')
     if (task.isForNow && candidate.machine !== undefined && !candidate.hasTerminals)
       found.push('terminals_missing')
     if (task.hasFiles && candidate.machine !== undefined && !candidate.takesFiles) found.push('files_missing')
     if (task.hasSecrets === true) objectToSecrets(found, candidate, isNamed)
-    if (candidate.hasUnreliableClock === true && mayLeave(task, candidate, policy))
+    if (candidate.hasUnreliableClock === true && mayMoveElsewhere(task, candidate, policy))
       found.push('clock_unreliable')
   }
   if (task.rejected?.has(candidate.peer)) found.push('option_unmet')
@@ -51,7 +51,7 @@ export function findObjections(
   return found
 }
 
-const mayLeave = ({ moves }: PlacementTask, candidate: Candidate, policy: PlacementPolicy): boolean =>
+const mayMoveElsewhere = ({ moves }: PlacementTask, candidate: Candidate, policy: PlacementPolicy): boolean =>
   policy.onlyMachine !== candidate.peer &&
   (moves === 'always' || (moves === 'unless-bound' && candidate.needsLeases === true))
 
@@ -60,13 +60,13 @@ function objectToSecrets(found: Reason[], candidate: Candidate, isNamed: boolean
   if (candidate.surface === 'cloud' && !isNamed) found.push('secrets_stay_home')
 }
 
-function objectToMember(found: Reason[], on: readonly string[] | undefined, candidate: Candidate): void {
+function objectToGroupRank(found: Reason[], on: readonly string[] | undefined, candidate: Candidate): void {
   if (on?.includes(candidate.nodeId) === false) found.push('not_requested_node')
   if (candidate.machine !== undefined && candidate.joinsGroups !== true) found.push('groups_missing')
 }
 
 /** Checks the settings of this node, and whether this kind of work may use the connection. */
-function objectToWay(
+function objectToRemoteWork(
   found: Reason[],
   { workType, on, group, isOutsideCanary }: PlacementTask,
   { surface, nodeId }: Candidate,
@@ -95,24 +95,8 @@ function objectToWorker(found: Reason[], { status, connected, isOutdated, sleep 
 const refusesOthers = ({ machine, remoteExecute, isSubmitter }: Candidate): boolean =>
   machine !== undefined && !remoteExecute && !isSubmitter
 
-function objectToMachine(
-  found: Reason[],
-  task: PlacementTask,
-  candidate: Candidate,
-  {
-    gpus,
-    driver,
-    cuda,
-    cpus = 0,
-    labels,
-    paths,
-    gpuProblem,
-    amdProblem,
-    limitBlockers,
-    engine,
-    isEngineDown,
-  }: Machine,
-): void {
+function objectToMachine(found: Reason[], task: PlacementTask, candidate: Candidate, machine: Machine): void {
+  const { gpus, driver, cuda, cpus = 0, labels, paths, engine, isEngineDown } = machine
   const { id, function: called, resources } = task
   const { functions, reservedFor } = candidate
   if (called !== undefined && !functions.includes(called)) found.push('function_not_registered')
@@ -123,13 +107,13 @@ function objectToMachine(
   if (resources.image !== undefined && engine === undefined)
     found.push(candidate.knowsImages === true ? 'engine_missing' : 'images_missing')
   if (resources.image !== undefined && isEngineDown === true) found.push('engine_down')
-  if (hasLimits(resources)) found.push(...findLimitBlockers(resources, limitBlockers))
+  if (hasLimits(resources)) found.push(...findLimitBlockers(resources, machine.limitBlockers))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return
   // The GPUs are unknown while their driver has a problem, so the task can wait until that is solved.
   const problem =
-    (acceptsGpuKind(resources, 'nvidia') ? gpuProblem : undefined) ??
-    (acceptsGpuKind(resources, 'amd') ? amdProblem : undefined)
+    (acceptsGpuKind(resources, 'nvidia') ? machine.gpuProblem : undefined) ??
+    (acceptsGpuKind(resources, 'amd') ? machine.amdProblem : undefined)
   if (problem !== undefined && filterAcceptedGpus(resources, gpus).length === 0)
     return void found.push(problem)
   if (!isVersionAtLeast(driver, resources.min_driver)) found.push('driver_too_old')

@@ -76,8 +76,7 @@ function sendHeartbeats(state: RaftState, leadership: Leadership): void {
   leadership.toldPace = { voters: pace, learners: isForAll ? pace : toldPace.learners }
   leadership.isHeartbeatDue = false
   leadership.heartbeatElapsed = 0
-  // Reads that arrived since the last round need a new one, because an answer to the last round may be older than they
-  // are.
+  // New reads need a new heartbeat round, because a follower may have answered the last round before the reads arrived.
   leadership.heartbeatRound = leadership.reads.at(-1)?.round ?? leadership.heartbeatRound
   const isForSilent =
     state.options.heartbeats === 'when-silent' && pace === 1 && leadership.reads.length === 0
@@ -87,9 +86,7 @@ function sendHeartbeats(state: RaftState, leadership: Leadership): void {
     if (isLearner && !isForAll && progress.isCaughtUp(state.log)) continue
     state.messages.push({
       type: 'heartbeat-request',
-      from: state.self,
-      to: peer,
-      term: state.term,
+      ...state.envelopeTo(peer),
       commitIndex: logIndex(Math.min(progress.matchIndex, state.log.commitIndex)),
       round: leadership.heartbeatRound,
       pace,
@@ -106,9 +103,7 @@ function sendAppend(state: RaftState, peer: PeerId, progress: Progress): void {
     : []
   state.messages.push({
     type: 'append-request',
-    from: state.self,
-    to: peer,
-    term: state.term,
+    ...state.envelopeTo(peer),
     prevIndex,
     prevTerm: snapshot?.term ?? present(log.termAt(prevIndex), 'term before what is sent'),
     commitIndex: log.commitIndex,
@@ -132,9 +127,7 @@ export function sendSnapshot(
   const configuration = encodeConfiguration(state.configurations.at(index))
   state.messages.push({
     type: 'install-snapshot',
-    from: state.self,
-    to: peer,
-    term: state.term,
+    ...state.envelopeTo(peer),
     snapshot: { index, term, configuration, data },
   })
   progress.snapshotSent({ index, term })

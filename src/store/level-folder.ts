@@ -3,9 +3,10 @@
  * every live table and write-ahead log. This reads the whole store once, which takes about a quarter of a second for
  * 100 MiB.
  */
+
 import { readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { CodedError } from '../base/index.ts'
+import { hasErrorCode, writeFailedError } from './file-errors.ts'
 import { readLogFile } from './log-file.ts'
 import { type Manifest, readManifest } from './manifest-file.ts'
 import { markPath } from './mark-file.ts'
@@ -73,7 +74,7 @@ export async function sumFileSizes(path: string): Promise<number> {
   return bytes
 }
 
-/** The tables to read, and the length that each of them must have. */
+/** The table files to read, each with its expected size. */
 function tablesOf(
   manifest: Manifest | undefined,
   names: readonly string[],
@@ -123,9 +124,8 @@ async function namesIn(path: string): Promise<readonly string[]> {
   try {
     return await readdir(path)
   } catch (cause) {
-    if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return []
-    const reason = cause instanceof Error ? cause.message : String(cause)
-    throw new CodedError('store.write_failed', { path, reason }, { cause })
+    if (hasErrorCode(cause, 'ENOENT')) return []
+    throw writeFailedError(path, cause)
   }
 }
 

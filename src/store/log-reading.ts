@@ -49,10 +49,10 @@ interface LogReading {
   /** The fingerprint in the ledger: the last index, and the checksum of the last run. */
   readonly expected: Fingerprint | undefined
   /** Called before the entries of a run. */
-  readonly visitRun: (run: EntryRun) => void
+  readonly visitRun?: (run: EntryRun) => void
   readonly visit: (entry: Entry) => void
   /** Called with the first index of each run that is still on the disk and holds no entry after the base. */
-  readonly visitObsolete: (first: LogIndex) => void
+  readonly visitObsolete?: (first: LogIndex) => void
   readonly onDamage: OnDamage
 }
 
@@ -62,12 +62,12 @@ interface RawRun {
   readonly value: Uint8Array
 }
 
-/** Visits every sound entry after the base in order. Each damaged or missing entry is reported as damage. */
+/** Visits every valid entry after the base in order. Each damaged or missing entry is reported as damage. */
 export async function readEntries(source: RecordSource, reading: LogReading): Promise<void> {
   const { path } = source
   const { expected, onDamage } = reading
   const walk = new LogWalk(path, reading)
-  /** A run waits here until the next one is seen, because only then its end is known. */
+  /** The previous run. It is processed one step late, because its end is known only from the next run's key. */
   let waiting: RawRun | undefined
   await source.scan(SECTION_KEY_PREFIX.entries, (key, value) => {
     const first = parseEntryKey(key)
@@ -99,7 +99,7 @@ class LogWalk {
     const { first } = run
     // The last run has no successor, so it ends where the log ends.
     const until = end ?? expected?.count ?? first
-    if (first <= base.index && until <= base.index) return visitObsolete(first)
+    if (first <= base.index && until <= base.index) return visitObsolete?.(first)
     if (expected !== undefined && first > expected.count) return onDamage(beyond(this.path, first))
     if (first > this.last + 1) onDamage(missing(this.path, this.last + 1, first - 1))
     const previous = first <= this.last + 1 ? this.link : undefined
@@ -132,12 +132,12 @@ class LogWalk {
     if (first + entries.length <= base.index + 1) {
       // The run was compacted, and the run that should follow it is missing.
       this.link = link
-      return visitObsolete(first)
+      return visitObsolete?.(first)
     }
     if (link !== undefined && previous !== link)
       throw corruptStoreError(path, `raft entry ${first} does not follow entry ${first - 1}`)
     this.link = record.check
-    visitRun({ first, previous, check: record.check })
+    visitRun?.({ first, previous, check: record.check })
     for (const [place, entry] of entries.entries()) {
       const index = first + place
       if (index <= base.index || index > end) continue

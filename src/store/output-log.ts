@@ -4,13 +4,12 @@
  * output is no longer needed, the oldest segment is removed. So no file is ever rewritten.
  *
  * The order of the files is the only index. The log remembers where a reader stopped, so the reader can continue there.
- * A reader that begins elsewhere reads the frame headers of one segment. A sound file ends where the next one begins. A
+ * A reader that begins elsewhere reads the frame headers of one segment. A valid file ends where the next one begins. A
  * frame that cannot be read costs the rest of its segment, and the reader notices the gap by the offsets of the pieces.
  * After missing output a new segment begins, and its name gives the offset.
  *
- * After a failed write the file may hold anything after its last sound byte, so that part is cut off before the next
- * write. A disk that fails or is full therefore costs only the output that it did not accept, and the log continues
- * after it.
+ * After a failed write the file is truncated to its last valid frame, if the disk still allows that. A failing or full
+ * disk therefore loses only the output that it did not accept, and the log continues in a new segment.
  */
 import { CodedError, LIMITS, present } from '../base/index.ts'
 import type { OutputLog, OutputPiece } from '../task/index.ts'
@@ -23,7 +22,7 @@ export interface OutputBounds {
   readonly logBytesMax: number
   /** The size of the files of all logs together. */
   readonly logsBytesMax: number
-  /** A file that has reached this size gets no more output. */
+  /** A new segment is started when the current one reaches this size. */
   readonly segmentBytes: number
 }
 
@@ -240,7 +239,13 @@ export class SegmentedLog implements OutputLog {
       segment = await this.addSegment()
     else if (this.isTorn) await files.truncate(segment.name, segment.bytes)
     this.isTorn = false
-    await files.write(segment.name, segment.bytes, parts)
+    try {
+      await files.write(segment.name, segment.bytes, parts)
+    } catch (thrown) {
+      // A partial write would occupy space that no limit counts, and would be read as output after a restart.
+      await files.truncate(segment.name, segment.bytes).catch(() => undefined)
+      throw thrown
+    }
     segment.bytes += fileBytes
     grown(fileBytes)
     const end = group.reduce((sum, { chunk }) => sum + chunk.length, this.next)

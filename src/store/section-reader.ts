@@ -4,7 +4,7 @@ import { parseKeyName, SECTION_KEY_PREFIX, type Section } from './keyspace.ts'
 import type { Fingerprint } from './ledger.ts'
 import { type CheckedRecord, catchStoreDamage, corruptStoreError, type OnDamage, unseal } from './record.ts'
 
-/** What error messages call a record of each section. */
+/** The name of each section's records in error messages. */
 const NOUNS: Readonly<Record<Exclude<Section, 'entries'>, string>> = {
   hardState: 'hard state',
   base: 'base of the log',
@@ -18,7 +18,7 @@ const NOUNS: Readonly<Record<Exclude<Section, 'entries'>, string>> = {
 
 export type NamedSection = keyof typeof NOUNS
 
-/** Visits every sound record in ascending order of its name's bytes. Each damaged or missing record is reported. */
+/** Visits every valid record in ascending order of its name's bytes. Each damaged or missing record is reported. */
 export async function readSection(
   source: RecordSource,
   section: NamedSection,
@@ -31,13 +31,13 @@ export async function readSection(
   let count = 0
   let digest = 0
   let damaged = 0
-  const marker: OnDamage = (damage) => {
+  const countDamage: OnDamage = (damage) => {
     damaged += 1
     onDamage(damage)
   }
   await source.scan(SECTION_KEY_PREFIX[section], (key, value) => {
     count += 1
-    catchStoreDamage(marker, () => {
+    catchStoreDamage(countDamage, () => {
       const name = parseKeyName(key)
       if (name === undefined) throw corruptStoreError(path, `the name of a ${noun} is not text`)
       const record = unseal(path, name === '' ? noun : `${noun} ${name}`, key, value)

@@ -11,12 +11,13 @@
  * The authority's lease says nothing about a bound attempt (`binding.ts`). If it is detached, only its worker can tell
  * that it is over.
  */
+
 import { type BootMs, bootMs, LIMITS, type NodeId, type PeerId, present, type Reason } from '../base/index.ts'
 import { attemptFields } from './attempt-name.ts'
 import type { Binding } from './binding.ts'
 import { archiveAttempt } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
-import type { TaskMessage } from './messages.ts'
+import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { buildAttemptStartNotice } from './new-beginning.ts'
 import { missingBefore, receiveOutput, recoverOutput } from './received-output.ts'
 import type { UnleasedAttemptTerms } from './submitter-events.ts'
@@ -66,7 +67,7 @@ export class NewestAttempt {
    */
   private spanEndsAt: BootMs | undefined
   /** The offer is to be repeated on the next contact, because this node restarted or the worker was unreachable. */
-  private isReaching = false
+  private mustRepeatOffer = false
   private wasRepeated = false
   /** The worker has the binding from the offer, or has confirmed it. */
   private knowsBinding = false
@@ -111,7 +112,7 @@ export class NewestAttempt {
     return this.mayExecute && this.value?.bound !== undefined
   }
 
-  /** Whether nothing but a report of the worker can prove that the attempt is over. */
+  /** Whether only a report from the worker can prove that the attempt is over. */
   get needsReport(): boolean {
     return this.outlivesLease && this.spanEndsAt === undefined
   }
@@ -136,7 +137,7 @@ export class NewestAttempt {
   begin(peer: PeerId, nodeId: NodeId): void {
     archiveAttempt(this.recorder)
     this.wasRepeated = false
-    this.isReaching = false
+    this.mustRepeatOffer = false
     this.set(newAttempt(peer, nodeId, outputEndOf(this.recorder.record)))
   }
 
@@ -160,14 +161,14 @@ export class NewestAttempt {
 
   /** Records that the attempt can never execute again. */
   markTerminated(): void {
-    if (this.mayExecute) this.set({ ...this.current, mayExecute: false })
+    if (this.mayExecute) this.change({ mayExecute: false })
   }
 
   /** @param agoMs how long ago the command started, if the worker reports it late. */
   started(agoMs?: number): void {
     if (this.current.started) return
     const notice = buildAttemptStartNotice(this.recorder.record, this.current.nodeId)
-    this.set({ ...this.current, started: true })
+    this.change({ started: true })
     if (notice !== undefined) this.printNotice(notice)
     this.recorder.update({ starts: this.recorder.record.starts + 1 })
     this.recorder.addRunState('start', agoMs)
@@ -209,7 +210,7 @@ export class NewestAttempt {
   }
 
   /** Answers a renewal. Only this core decides whether to answer, so the submitter's lease is extended here. */
-  renew(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
+  renew(message: TaskMessageOf<'remote_task_renew'>): void {
     this.beginSpan()
     this.send(renewedMessage(message))
   }
@@ -219,7 +220,7 @@ export class NewestAttempt {
   }
 
   /** Keeps renewing during the grace period after an interrupt. Otherwise a short lease would kill the command while it saves its work. */
-  renewWhileSaving(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
+  renewWhileSaving(message: TaskMessageOf<'remote_task_renew'>): void {
     const isInTime = this.savingEndsAt !== undefined && this.recorder.now.boot < this.savingEndsAt
     if (!isInTime || !isInInterruptGracePeriod(this.recorder.record) || !this.mayExecute) return
     this.renew(message)
@@ -232,7 +233,7 @@ export class NewestAttempt {
       this.recorder.do({ type: 'wake-at', at: this.spanEndsAt })
   }
 
-  receive(message: Extract<TaskMessage, { type: 'remote_task_output' }>): void {
+  receive(message: TaskMessageOf<'remote_task_output'>): void {
     const { attempt, missing, chunk } = receiveOutput(this.current, message)
     this.set(attempt)
     if (missing > 0) this.recorder.do({ type: 'output-missing', bytes: missing })
@@ -244,7 +245,7 @@ export class NewestAttempt {
   endOutput(outputBytes: number): void {
     const missing = missingBefore(this.current, outputBytes)
     if (missing === 0) return
-    this.set({ ...this.current, outputBytes })
+    this.change({ outputBytes })
     this.recorder.do({ type: 'output-missing', bytes: missing })
   }
 
@@ -264,13 +265,13 @@ export class NewestAttempt {
     this.recorder.do({ type: 'reach', peer: this.current.peer })
   }
 
-  /** A worker that has lost the attempt reports that only in response to a repeated offer. */
+  /** Repeats the offer when the worker reconnects. A worker that has lost the attempt reports the loss only by refusing the offer. */
   offerAgainOnContact(): void {
-    this.isReaching = true
+    this.mustRepeatOffer = true
   }
 
   giveUp(): void {
-    this.isReaching = false
+    this.mustRepeatOffer = false
   }
 
   /**
@@ -279,14 +280,14 @@ export class NewestAttempt {
    */
   repeat(): void {
     if (!this.isWanted) this.sendCancel()
-    else if (this.isReaching) {
+    else if (this.mustRepeatOffer) {
       this.wasRepeated = true
       this.sendEnvelope()
     }
-    this.isReaching = false
+    this.mustRepeatOffer = false
   }
 
-  /** Sent as an answer to the worker, or repeated because it may have missed the first one. */
+  /** Sends a cancel in reply to a message from the worker, or again in case the first cancel was lost. */
   sendCancel(): void {
     const reason = this.recorder.record.cancelRequested ? 'cancelled_by_user' : 'superseded'
     this.send(cancelMessage(this.recorder.record, this.current, reason))
@@ -298,7 +299,7 @@ export class NewestAttempt {
 
   /** Writes a notice before the attempt's first output. That shifts `outputBase`, so the journal must be written. */
   private printNotice(chunk: Uint8Array): void {
-    this.set({ ...this.current, outputBase: this.current.outputBase + chunk.length })
+    this.change({ outputBase: this.current.outputBase + chunk.length })
     this.recorder.mustWrite()
     this.recorder.do({ type: 'output', stream: 'stderr', chunk, acknowledgement: undefined })
   }

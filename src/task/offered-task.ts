@@ -71,64 +71,48 @@ export class OfferedTask {
   handle(event: WorkerEvent, now: UnixMs): readonly WorkerEffect[] {
     this.effects = []
     this.now = now
-    switch (event.type) {
-      case 'offered':
-        this.onOffered()
-        break
-      case 'started':
-        this.onStarted(event.pid)
-        break
-      case 'bound':
-        this.onBound()
-        break
-      case 'unrenewed':
-        if (this.current.state === 'running') this.sayStarted({ unrenewed: true })
-        break
-      case 'stop':
-        this.onStop(event.cause)
-        break
-      case 'interrupt':
-        this.onInterrupt()
-        break
-      case 'ended':
-        this.onEnded(event.outcome)
-        break
-      case 'acknowledged':
-        this.onAcknowledged()
-        break
-      case 'kept-long-enough':
-        this.releaseKept()
-        break
-      case 'submitter-connected':
-        this.repeat()
-        break
-      case 'recovered':
-        this.onRecovered(event)
-        break
-      default:
-        unreachable(event)
-    }
+    this.dispatch(event)
     return this.effects
   }
 
-  /** Handles the first offer, and a repetition of it because the answer was lost. */
-  private onOffered(): void {
-    switch (this.current.state) {
-      case 'new':
-        this.become('starting', isJournalledFirst(this.current) ? 'journal' : 'note')
-        this.effects.push({ type: 'execute' })
+  private dispatch(event: WorkerEvent): void {
+    switch (event.type) {
+      case 'offered':
+        return this.onOffered()
+      case 'started':
+        return this.onStarted(event.pid)
+      case 'bound':
+        return this.onBound()
+      case 'unrenewed':
+        if (this.current.state === 'running') this.reportStarted({ unrenewed: true })
         return
-      case 'starting':
-      case 'running':
-      case 'ending':
-        return this.sayStarted()
+      case 'stop':
+        return this.onStop(event.cause)
+      case 'interrupt':
+        return this.onInterrupt()
       case 'ended':
-        return this.report()
-      case 'finished':
-        return
+        return this.onEnded(event.outcome)
+      case 'acknowledged':
+        return this.onAcknowledged()
+      case 'kept-long-enough':
+        return this.releaseKept()
+      case 'submitter-connected':
+        return this.repeat()
+      case 'recovered':
+        return this.onRecovered(event)
       default:
-        return unreachable(this.current.state)
+        return unreachable(event)
     }
+  }
+
+  /** Starts the attempt on the first offer. A repeated offer means that an answer was lost, and gets the current state. */
+  private onOffered(): void {
+    const { state } = this.current
+    if (state === 'ended') this.report()
+    else if (state === 'new') {
+      this.become('starting', isJournalledFirst(this.current) ? 'journal' : 'note')
+      this.effects.push({ type: 'execute' })
+    } else if (state !== 'finished') this.reportStarted()
   }
 
   private onStarted(pid: number): void {
@@ -136,7 +120,7 @@ export class OfferedTask {
     this.current = { ...this.current, starts: 1, pid }
     this.enter('start')
     this.become(this.current.state === 'ending' ? 'ending' : 'running', 'note')
-    this.sayStarted()
+    this.reportStarted()
   }
 
   private onBound(): void {
@@ -144,24 +128,14 @@ export class OfferedTask {
     if (state !== 'starting' && state !== 'running') return
     this.current = { ...this.current, isBound: true }
     this.effects.push({ type: 'bind' })
-    this.sayStarted()
+    this.reportStarted()
   }
 
-  /** A submitter that was restarted or gave the attempt up answers `started` with a cancel. */
+  /** Repeats the last report. A submitter that was restarted or gave the attempt up answers `started` with a cancel. */
   private repeat(): void {
-    switch (this.current.state) {
-      case 'running':
-      case 'ending':
-        return this.sayStarted()
-      case 'ended':
-        return this.report()
-      case 'new':
-      case 'starting':
-      case 'finished':
-        return
-      default:
-        return unreachable(this.current.state)
-    }
+    const { state } = this.current
+    if (state === 'running' || state === 'ending') this.reportStarted()
+    else if (state === 'ended') this.report()
   }
 
   /** The submitter repeats its interrupt, and a duplicate must not cut the grace period short. */
@@ -296,7 +270,7 @@ export class OfferedTask {
     this.effects.push({ type: 'report', message })
   }
 
-  private sayStarted(more: { readonly unrenewed?: true } = {}): void {
+  private reportStarted(more: { readonly unrenewed?: true } = {}): void {
     const { pid, isBound, runs } = this.current
     if (pid === undefined) return
     const start = runs.find(({ state }) => state === 'start')

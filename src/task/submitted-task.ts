@@ -33,7 +33,7 @@ import { BoundAttempt } from './bound-attempt.ts'
 import { archiveAttempt, recordEarlierFiles, takeLateMessage } from './earlier-attempts.ts'
 import { FallbackWait } from './fallback-wait.ts'
 import { endsHold } from './holds.ts'
-import type { TaskMessage } from './messages.ts'
+import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { NewestAttempt, needsNewPlacement, type SubmitterNodeInfo } from './newest-attempt.ts'
 import type { Shortage, SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
 import { isArrayRunning, onArrayEvent } from './task-array.ts'
@@ -47,15 +47,15 @@ import { isGroupRankWork, membershipOf } from './work.ts'
 const PLACEMENTS_MAX = 3
 
 /** Refusals of a worker that is stopping, has restarted, or is busy. */
-const PASSING_REFUSALS: ReadonlySet<string> = new Set<Reason>([
+const TRANSIENT_REFUSALS: ReadonlySet<string> = new Set<Reason>([
   'worker_full',
   'lease_expired',
   'attempt_running',
 ])
 
 type EventOf<Type extends SubmitterEvent['type']> = Extract<SubmitterEvent, { type: Type }>
-type PlacedEvent = EventOf<'placed'>
-type TaskFilesMessage = Extract<TaskMessage, { type: 'remote_task_files' }>
+type PlaceOptions = { detail?: string; patient?: boolean; short?: Shortage }
+type TaskFilesMessage = TaskMessageOf<'remote_task_files'>
 
 const hasMembers = (record: TaskRecord): boolean => isArrayRunning(record) || isInRound(record)
 
@@ -180,22 +180,14 @@ export class SubmittedTask {
     else this.onPlaced({ type: 'placed', ...machine, reason: 'requested_node' })
   }
 
-  private place({
-    detail,
-    patient = false,
-    short,
-  }: {
-    detail?: string
-    patient?: boolean
-    short?: Shortage
-  }): void {
+  private place({ detail, patient = false, short }: PlaceOptions): void {
     if (isGroupRankWork(this.record.work)) return this.recorder.cancelled(detail)
     archiveAttempt(this.recorder)
     this.recorder.enter('placing', { detail })
     this.recorder.do({ type: 'place', exclude: this.record.refusedBy, patient, ...(short && { short }) })
   }
 
-  private onPlaced({ peer, nodeId, reason, detail, group }: PlacedEvent): void {
+  private onPlaced({ peer, nodeId, reason, detail, group }: EventOf<'placed'>): void {
     const { state } = this.record
     if ((state !== 'placing' && state !== 'queued') || this.recorder.endsAtDeadline()) return
     if (group !== undefined) return beginRound(this.recorder, group, reason)
@@ -208,7 +200,7 @@ export class SubmittedTask {
     if (this.record.state !== 'placing') return
     const outcome = this.record.attempt?.outcome
     if (!isContainerProblem(outcome)) return this.recorder.finish('failed', { reason, error: detail })
-    // No other machine can try, so the failure on the last one is the result.
+    // No other machine can try, so the last machine's container error becomes the task's result.
     this.recorder.update({ outcome })
     this.attempt.change({ outcome: undefined })
     this.recorder.finish('failed', { reason: 'cannot_start', error: outcome.error })
@@ -277,7 +269,7 @@ export class SubmittedTask {
     if (this.record.state !== 'leasing') return
     if (reason !== 'worker_lost')
       return this.tryWithout(reason, `gets no lease for the task: ${detail}`, this.waitsAfter(reason))
-    // Retry: the connection may be switching network paths, and a task submitted a second later would also wait for that.
+    // Retry, because the connection may be switching network paths. A task submitted a second later would wait for the new path too.
     const { on, mayBind } = this.record
     if (on !== undefined && mayBind === true && ++this.unanswered <= PLACEMENTS_MAX)
       return this.place({ detail: `${this.attempt.current.nodeId} does not answer` })
@@ -323,7 +315,7 @@ export class SubmittedTask {
       case 'remote_task_input_read':
         return this.attempt.readInput(message.bytes)
       case 'remote_task_files':
-        return this.onFilesGoing(message)
+        return this.onUploadProgress(message)
       case 'remote_task_result':
         return this.outcome.take(message) ? undefined : takeLateMessage(this.recorder, from, message)
       case 'remote_task_bind':
@@ -347,7 +339,7 @@ export class SubmittedTask {
     return wasOffered && attempt?.peer === from && isSameAttempt(attempt, attemptNameIn(message))
   }
 
-  /** A worker refuses an offer only when it knows nothing of the attempt, so nothing of it runs there. */
+  /** A worker refuses an offer only when it knows nothing of the attempt, so no process of the attempt runs on that worker. */
   private onRefused(detail: string): void {
     const { state, attached } = this.record
     if (!this.attempt.mayExecute) return
@@ -355,7 +347,7 @@ export class SubmittedTask {
     const isFirst = state === 'offered' && !this.attempt.isOfferedAnew
     // A worker journals an attempt that is bound by its offer before it starts the command.
     const isUnbegun = isFirst || (!started && !attached && bound === 'named_node')
-    if (this.endsHere(isUnbegun)) return
+    if (this.giveUpUnexecuted(isUnbegun)) return
     if (isUnbegun && isShortage(detail)) return this.waitInLine(detail)
     const isHome = this.attempt.isAtHome && !this.isPlacedAnew
     const mayTryAgain = isHome && !attached && mayStartNewAttempt(this.record)
@@ -373,7 +365,7 @@ export class SubmittedTask {
     const { on, demand } = this.record
     // The leader and the worker may learn that maintenance started or ended earlier or later than this node.
     if (refusal === 'maintenance') return on !== undefined && demand.noWait !== true
-    return PASSING_REFUSALS.has(refusal) && waitsForRequestedNode(this.record)
+    return TRANSIENT_REFUSALS.has(refusal) && waitsForRequestedNode(this.record)
   }
 
   /** Another task took the cores or memory first, so this refusal does not count against the attempt limit. */
@@ -385,9 +377,9 @@ export class SubmittedTask {
 
   /**
    * No node executes the attempt or will begin it under this lease, so the lease is given back.
-   * @returns whether that ends the task.
+   * @returns whether the task has ended, because it was cancelled.
    */
-  private endsHere(isUnbegun: boolean): boolean {
+  private giveUpUnexecuted(isUnbegun: boolean): boolean {
     const { leaseId } = this.attempt.current
     if (isUnbegun) this.attempt.change({ isUnbegun })
     this.attempt.markTerminated()
@@ -410,7 +402,7 @@ export class SubmittedTask {
     this.fallback.begin(reason, why)
   }
 
-  private onStarted(message: Extract<TaskMessage, { type: 'remote_task_started' }>): void {
+  private onStarted(message: TaskMessageOf<'remote_task_started'>): void {
     this.attempt.started(message.started_ago_ms)
     if (message.unrenewed === true) this.bound.notRenewed()
     if (message.bound === true) {
@@ -424,13 +416,13 @@ export class SubmittedTask {
     this.attempt.giveInput()
   }
 
-  private onFilesGoing({ files, filesTotal, bytes, bytesTotal, pull }: TaskFilesMessage): void {
+  private onUploadProgress({ files, filesTotal, bytes, bytesTotal, pull }: TaskFilesMessage): void {
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
     if (pull !== undefined) return this.recorder.do({ type: 'pulling', pull })
     this.recorder.do({ type: 'files-going', progress: { files, filesTotal, bytes, bytesTotal } })
   }
 
-  private onRenew(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
+  private onRenew(message: TaskMessageOf<'remote_task_renew'>): void {
     this.attempt.renewWhileSaving(message)
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
     this.fallback.resume(this.attempt.current.started ? 'running' : 'offered')
@@ -460,7 +452,7 @@ export class SubmittedTask {
     const { attempt } = this.record
     if (attempt?.mayExecute !== true || !isSameAttempt(attempt, of)) return
     if (this.attempt.isOfferedAnew) return this.onPeerLost(attempt.peer)
-    if (!this.endsHere(true)) this.lost('worker_lost', `${attempt.nodeId} could not be reached`)
+    if (!this.giveUpUnexecuted(true)) this.lost('worker_lost', `${attempt.nodeId} could not be reached`)
   }
 
   // Cancel, restart, end

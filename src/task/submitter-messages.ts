@@ -1,14 +1,14 @@
 import type { UnixMs } from '../base/index.ts'
 import { type AttemptName, attemptFields, copyAttemptFields } from './attempt-name.ts'
-import type { TaskMessage } from './messages.ts'
+import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { withoutSecretSources } from './secrets.ts'
 import { sharedFactsOf } from './shared-facts.ts'
 import { type Attempt, isInInterruptGracePeriod, type TaskRecord } from './task-record.ts'
 import { describeWork } from './work.ts'
 
 /**
- * @param isRemote whether the worker is another node. Only then can submitter and worker lose each other, so only then
- * is there a second lease.
+ * @param isRemote whether the worker is another node. Only a remote worker can lose contact with the submitter, so only it gets the
+ * submitter's lease.
  * @param isBound whether the worker may be told that the attempt is bound.
  * @param isShared whether the worker may show the task to admins.
  */
@@ -59,7 +59,7 @@ export function cancelMessage(
   }
 }
 
-export function renewedMessage(renew: Extract<TaskMessage, { type: 'remote_task_renew' }>): TaskMessage {
+export function renewedMessage(renew: TaskMessageOf<'remote_task_renew'>): TaskMessage {
   return { type: 'remote_task_renewed', ...copyAttemptFields(renew), sequence: renew.sequence }
 }
 

@@ -87,7 +87,10 @@ export const hasMembersToCreate = (
 ): boolean =>
   array !== undefined && array.next < sizeOf(array) && !cancelRequested && now < (deadlineUnixMs ?? now + 1)
 
-/** Creating a member needs no write of the array, because a restarted node finds it by id. A member's end does; it stays journalled until then. */
+/**
+ * The array's record is not written when a member is created, because a restarted node finds the member by its id. The record is
+ * written when a member ends, and the member stays in the journal until that write.
+ */
 export function onArrayEvent(
   recorder: TaskRecorder,
   event: Extract<SubmitterEvent, { type: 'member-made' | 'member-ended' | 'members-checked' }>,
@@ -112,15 +115,15 @@ function memberEnded(
   const { folder } = recorder.record
   const failed = isCompleted ? before.failed : addToRanges(before.failed, index)
   recorder.update({
-    array: { ...before, open, failed, ...(usage && { usage: together(usage, before.usage) }) },
+    array: { ...before, open, failed, ...(usage && { usage: sumUsage(usage, before.usage) }) },
   })
   if (folder && home && node) recorder.update({ folder: addMemberDownload(folder, node, home) })
   recorder.mustWrite()
   const line = before.lines === undefined ? '' : ` ${JSON.stringify(arrayMemberLabelAt(before, position))}`
-  print(recorder, `${index}${line}: ${how}${besideText(home)}`)
+  print(recorder, `${index}${line}: ${how}${describeConflicts(home)}`)
 }
 
-function together(one: Usage, other: Usage = { cpuMs: 0 }): Usage {
+function sumUsage(one: Usage, other: Usage = { cpuMs: 0 }): Usage {
   const higher = (peak: keyof Usage): number | undefined =>
     Math.max(one[peak] ?? 0, other[peak] ?? 0) || undefined
   return {
@@ -150,7 +153,7 @@ function end(recorder: TaskRecorder, array: TaskArray): void {
     })
 }
 
-function besideText(home: DownloadState | undefined): string {
+function describeConflicts(home: DownloadState | undefined): string {
   const [first, ...others] = home?.beside ?? []
   if (first === undefined) return ''
   return `; its ${first.path} was saved as ${first.as}${others.length === 0 ? '' : `, with ${others.length} more conflicts`}`

@@ -65,12 +65,12 @@ const DISKS: Readonly<Record<NonNullable<NodeView['disk']>, string>> = {
 }
 
 interface NodeColumn extends Column<Row> {
-  /** The column is shown with `--wide`, and otherwise only if this holds for a machine. */
+  /** Without `--wide`, the column is shown only if `isNeeded` is true for at least one machine. */
   readonly isNeeded?: (node: Row) => boolean
 }
 
 /** Columns that are shown only when one of the nodes has a value for them. */
-const SELDOM: readonly Column<Row>[] = [
+const OPTIONAL_COLUMNS: readonly Column<Row>[] = [
   { title: 'ROLE', cell: roleOf },
   { title: 'FLEET', cell: ({ fleetRole }) => fleetRole },
   { title: 'DISK', cell: ({ disk }) => disk && DISKS[disk], colour: () => 'red' },
@@ -83,7 +83,7 @@ const SELDOM: readonly Column<Row>[] = [
 ]
 
 function columns(nodes: readonly Row[], isWide: boolean): readonly Column<Row>[] {
-  const needed = SELDOM.filter(({ cell }) => nodes.some((node) => cell(node) !== undefined))
+  const needed = OPTIONAL_COLUMNS.filter(({ cell }) => nodes.some((node) => cell(node) !== undefined))
   return COLUMNS.filter(({ isNeeded }) => isWide || isNeeded === undefined || nodes.some(isNeeded)).flatMap(
     (column) => (column.title === 'REMOTE' ? [column, ...needed] : [column]),
   )

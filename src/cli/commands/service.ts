@@ -1,7 +1,7 @@
 /** `populi service` runs the node in the background and starts it at boot. */
 
 import type { Command } from 'commander'
-import { CodedError } from '../../base/index.ts'
+import { CodedError, isErrorWithCode } from '../../base/index.ts'
 import { CORE_CALLS, type NodeEvent, type OrderRequest } from '../../node/control/index.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { exitCodeOfSignal } from '../exit-code.ts'
@@ -33,7 +33,7 @@ function addInstall(cli: Cli, service: Command): void {
     run: async () => {
       // The service of a node that has left its mesh could never start. `install` reports all other problems of the folder.
       await cli.deps.readMembership(cli.dataDir).catch((thrown: unknown) => {
-        if (thrown instanceof CodedError && thrown.code === 'node.left') throw thrown
+        if (isErrorWithCode(thrown, 'node.left')) throw thrown
       })
       const installed = await cli.deps.service.install(cli.dataDir)
       await cli.answer(installed, () => renderService(cli, installed, undefined))
@@ -72,7 +72,7 @@ function addRestart(cli: Cli, service: Command): void {
       // A mistake in populi.toml must not end a running node.
       await cli.deps.service.check(dataDir)
       const restart = () => cli.deps.service.restart()
-      const view = now || state !== 'running' ? await restart() : await finishWork(cli, dataDir, restart)
+      const view = now || state !== 'running' ? await restart() : await afterDrain(cli, dataDir, restart)
       if (view !== undefined) await cli.answer(view, () => renderService(cli, view, undefined))
     },
   }).option('--now', 'do not wait for tasks: the node ends those that run on this machine')
@@ -94,7 +94,7 @@ function addRemove(cli: Cli, service: Command): void {
 }
 
 /**
- * An account has one service, so nobody has to name its folder.
+ * An account has at most one service, so `--data-dir` is optional. If given, it must match the service's data directory.
  * @throws CodedError `service.absent`, `service.other_folder`
  */
 async function ownService(cli: Cli): Promise<ServiceView> {
@@ -161,11 +161,11 @@ export function bootAdvice({ io }: Cli, { startsAtBoot }: ServiceView): string {
 const POLL_EVERY_MS = 1000
 
 /**
- * Gives the node in `dataDir` no new tasks, waits for those that would end with it, and then calls `work`. Afterwards
+ * Puts the node in `dataDir` in maintenance, waits for the tasks that a restart would end, and then calls `work`. Afterwards
  * the node gets tasks again, unless it was in maintenance before.
  * @returns `undefined` after Ctrl-C: `work` was not called.
  */
-async function finishWork<Result>(
+async function afterDrain<Result>(
   cli: Cli,
   dataDir: string,
   work: () => Promise<Result>,
@@ -188,7 +188,7 @@ async function finishWork<Result>(
   const interrupted = Promise.withResolvers<number>()
   const release = cli.io.onInterrupt((signal) => interrupted.resolve(exitCodeOfSignal(signal)))
   try {
-    const finished = untilDrained(cli, given).then(() => untilDetached(cli, dataDir))
+    const finished = untilDrained(cli, given).then(() => untilAttachedTasksEnd(cli, dataDir))
     const exitCode = await Promise.race([finished, interrupted.promise])
     if (exitCode === undefined) return await work()
     cli.exitCode = exitCode
@@ -205,8 +205,8 @@ const sayHeld = (cli: Cli, node: string): Promise<void> =>
     `${node} stays in maintenance. When it runs again, \`populi admin maintenance ${node} --off\` gives it tasks.\n`,
   )
 
-/** Waits for the `populi run` tasks submitted on this node, because they end with it wherever they run. */
-async function untilDetached(cli: Cli, dataDir: string): Promise<undefined> {
+/** Waits for the `populi run` tasks submitted on this node, because stopping the node ends them, even on other machines. */
+async function untilAttachedTasksEnd(cli: Cli, dataDir: string): Promise<undefined> {
   for (let said = 0; ; ) {
     const tasks = await cli.deps.connect(dataDir, CORE_CALLS).tasks()
     const count = tasks.filter(({ attached, endedUnixMs }) => attached && endedUnixMs === undefined).length

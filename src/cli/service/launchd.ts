@@ -9,7 +9,14 @@ import { CodedError, commandLine } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
 import { nodeLogPath } from '../detached-node.ts'
 import { dataDirOfPlist, type LaunchdJob, parseJob, plistText, STOP_TIMEOUT_S } from './launch-daemon.ts'
-import { readNodePid, runServiceCommand, type ServiceHost, sudoBlocker } from './service-host.ts'
+import {
+  readNodePid,
+  readServiceFile,
+  runServiceCommand,
+  type ServiceFile,
+  type ServiceHost,
+  sudoBlocker,
+} from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 
 const POLL_MS = 200
@@ -23,11 +30,6 @@ export interface LaunchdHost extends ServiceHost {
   readonly user: string
   readonly home: string
   connect(dataDir: string): Pick<CoreClient, 'status' | 'stop'>
-}
-
-interface Daemon {
-  readonly text: string
-  readonly dataDir: string
 }
 
 export class LaunchdService implements ServiceManager {
@@ -75,22 +77,22 @@ export class LaunchdService implements ServiceManager {
   }
 
   async restart(): Promise<ServiceView> {
-    const { dataDir } = await this.present()
+    const { dataDir } = await this.requireInstalled()
     await this.isServed(dataDir)
     return this.start(dataDir)
   }
 
   async stop(): Promise<void> {
-    const { dataDir } = await this.present()
+    const { dataDir } = await this.requireInstalled()
     const pid = await readNodePid(this.host, dataDir)
     // If the node does not answer, unload the job. Otherwise launchd would restart it.
     if (pid === undefined || pid !== (await this.job())?.pid) return this.unload()
     await this.host.connect(dataDir).stop()
-    await this.until(STOP_MS, async () => (await this.job())?.pid !== pid)
+    await this.untilStopped(async () => (await this.job())?.pid !== pid)
   }
 
   async remove(): Promise<void> {
-    await this.present()
+    await this.requireInstalled()
     await this.unload()
     await this.sudo('rm', '-f', this.unitPath)
   }
@@ -104,7 +106,7 @@ export class LaunchdService implements ServiceManager {
   }
 
   /** launchd refuses a file that does not belong to root, or that others may write. */
-  private async write({ text, dataDir }: Daemon): Promise<void> {
+  private async write({ text, dataDir }: ServiceFile): Promise<void> {
     const draft = join(dataDir, `${this.label}.plist`)
     await writeFile(draft, text)
     try {
@@ -131,14 +133,14 @@ export class LaunchdService implements ServiceManager {
     throw new CodedError('service.not_started', { reason, next, log })
   }
 
-  /** Waits until the job is gone: `bootout` returns while the node is still stopping, when the job cannot be reloaded yet. */
+  /** Waits until the job is gone: `bootout` returns while the node is still stopping, and the job cannot be reloaded until the node has exited. */
   private async unload(): Promise<void> {
     if ((await this.job()) === undefined) return
     await this.sudo('launchctl', 'bootout', this.target).catch((thrown: unknown) => {
       // Some macOS versions report EINPROGRESS while the node is still stopping.
       if (!String(thrown).includes('now in progress')) throw thrown
     })
-    await this.until(STOP_MS, async () => (await this.job()) === undefined)
+    await this.untilStopped(async () => (await this.job()) === undefined)
   }
 
   private async view(dataDir: string): Promise<ServiceView> {
@@ -175,22 +177,29 @@ export class LaunchdService implements ServiceManager {
     return code === 0 ? parseJob(stdout) : undefined
   }
 
-  private async installed(): Promise<Daemon | undefined> {
-    const text = await readFile(this.unitPath, 'utf8').catch(() => '')
-    const dataDir = dataDirOfPlist(text)
-    return dataDir === undefined ? undefined : { text, dataDir }
+  private installed(): Promise<ServiceFile | undefined> {
+    return readServiceFile(this.unitPath, dataDirOfPlist)
   }
 
-  private async present(): Promise<Daemon> {
+  private async requireInstalled(): Promise<ServiceFile> {
     const daemon = await this.installed()
     if (daemon === undefined) throw new CodedError('service.absent')
     return daemon
   }
 
-  /** Polls until `isDone` is true. Returns without an error on timeout. */
-  private async until(withinMs: number, isDone: () => Promise<boolean>): Promise<void> {
-    for (let waitedMs = 0; waitedMs < withinMs && !(await isDone()); waitedMs += POLL_MS)
+  /** @returns whether `isDone` became true in time. */
+  private async until(withinMs: number, isDone: () => Promise<boolean>): Promise<boolean> {
+    for (let waitedMs = 0; !(await isDone()); waitedMs += POLL_MS) {
+      if (waitedMs >= withinMs) return false
       await this.host.pause(POLL_MS)
+    }
+    return true
+  }
+
+  /** @throws CodedError `operation.timeout` */
+  private async untilStopped(isStopped: () => Promise<boolean>): Promise<void> {
+    if (!(await this.until(STOP_MS, isStopped)))
+      throw new CodedError('operation.timeout', { what: 'stopping the service', ms: STOP_MS })
   }
 
   /** @throws CodedError `service.command_failed` */

@@ -1,15 +1,15 @@
 /** `populi up` on a machine that is set up starts the service, so that the node outlives the terminal (ADR 0035). */
-import { CodedError, isSecretVariable } from '../../base/index.ts'
+import { isErrorWithCode, isSecretVariable } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
-import { canPromptUser } from '../commands/expel.ts'
 import { bootAdvice } from '../commands/service.ts'
+import { canPromptUser } from '../confirm.ts'
 import { joinWithAnd } from '../render/text.ts'
 import type { ServiceView } from '../service/service-manager.ts'
 import { formatNodeUpMessage, formatPopuliCommand, sayOwnerAdvice } from './introduction.ts'
 import { findMembership } from './membership.ts'
 
-/** Flags that messages recommend as permanent settings. All other flags apply to one run, which the service does not support. */
+/** Flags that are saved to `populi.toml`, because hints recommend them as permanent settings. All other flags apply to one run, which the service does not support. */
 const LASTING_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddresses', 'hasGroups', 'fleetRole'])
 
 /** A script that reads or redirects the output expects the node in the foreground. */
@@ -45,7 +45,7 @@ export async function startInstalledService(
     await sayOwnerAdvice(cli, remoteExecute.enabled)
   } catch (thrown) {
     // On macOS, the account may have lost its sudo rights.
-    if (!(thrown instanceof CodedError) || thrown.code !== 'service.command_failed') throw thrown
+    if (!isErrorWithCode(thrown, 'service.command_failed')) throw thrown
     await cli.say(`The node runs without its service, because ${thrown.message}.\n`)
     return false
   }
@@ -60,7 +60,7 @@ const keptText = ({ dataDir }: Cli, keys: readonly string[]): string =>
   `${dataDir}/populi.toml keeps ${joinWithAnd(keys)} for the service.\n`
 
 async function findOwnService({ deps, dataDir }: Cli): Promise<ServiceView | undefined> {
-  // A container or another machine can share the home folder, and with it the unit.
+  // Ignore the unit file where no service can run: it may belong to another machine or container that shares the home folder.
   const view = deps.service.blocker() === undefined ? await deps.service.status() : undefined
   return view?.dataDir === dataDir ? view : undefined
 }

@@ -119,8 +119,10 @@ export class ContainerExecution implements Execution {
       pipe,
     }
     const isOwn = container.inside === undefined
-    if (isOwn) mkdirSync(gate, { recursive: true, mode: 0o700 })
-    if (isOwn) this.context.removal.track(name, engine, spec.folders ?? [])
+    if (isOwn) {
+      mkdirSync(gate, { recursive: true, mode: 0o700 })
+      this.context.removal.track(name, engine, spec.folders ?? [])
+    }
     writeFileSync(envFile, plain, { mode: 0o600 })
     if (pipe !== undefined) await this.makePipe(join(gate, pipe), piped)
     if (isOwn)
@@ -196,7 +198,7 @@ export class ContainerExecution implements Execution {
     return { ...end, ...failure, quiet: end.quiet && isProven }
   }
 
-  /** The exit code of the client does not tell whether the command or the engine has failed. */
+  /** Finds out whether the command or the engine failed. The exit code of the engine's client does not distinguish the two. */
   private async failure(plan: ContainerPlan): Promise<Partial<ExecutionEnd>> {
     const { engine, call } = this.context
     const { image } = this.container

@@ -14,10 +14,7 @@ export interface CallHost {
   end(reason: string): void
 }
 
-/**
- * A host is reused only if its deadline is further away than this. Closer to it, the guardian may already be ending the
- * host.
- */
+/** A host is reused only if at least this much time remains until its deadline. With less, the guardian may already be stopping the host. */
 const REUSE_MARGIN_MS = 100
 
 export class ModuleCall implements Execution {
@@ -35,7 +32,8 @@ export class ModuleCall implements Execution {
   private readonly settled = Promise.withResolvers<ExecutionEnd>()
   private host: CallHost | undefined
   private wasToldToEnd = false
-  private isSettled = false
+  /** Whether the call has ended, so that it needs no host. */
+  isOver = false
 
   constructor(spec: FunctionSpec, reader: OutputReader, logger: Logger) {
     this.spec = spec
@@ -59,17 +57,11 @@ export class ModuleCall implements Execution {
     else this.settle({ exitCode: undefined, signal: undefined, cause: 'killed-on-order', quiet: true })
   }
 
-  /** Whether the call has ended, so that it needs no host. */
-  get isOver(): boolean {
-    return this.isSettled
-  }
-
   /** Assigns the call to a host, which decides from then on how the call ends. */
   assignTo(host: CallHost): void {
     this.host = host
   }
 
-  /** The host has received the call. */
   hostReceived(pid: number): void {
     this.start.resolve({ pid })
   }
@@ -141,7 +133,7 @@ export class ModuleCall implements Execution {
   }
 
   private settle(end: ExecutionEnd): void {
-    this.isSettled = true
+    this.isOver = true
     this.start.reject(new CodedError('operation.cancelled', { what: `function ${this.spec.name}` }))
     this.settled.resolve(end)
   }

@@ -13,7 +13,6 @@ import {
   LeaseExpiry,
   type Proposal,
   type RequestId,
-  type ScheduleStep,
   type StateStore,
 } from '../../authority/index.ts'
 import {
@@ -99,7 +98,7 @@ export class AuthorityDriver {
   /** Resolves when a leader other than `notLeader` is known, or after `timeoutMs`, so that callers need not poll during an election. */
   leaderUpdate(notLeader: PeerId | undefined, timeoutMs: number): Promise<void> {
     if (this.leaderWaits.size >= LIMITS.leaderWaitsMax) return Promise.resolve()
-    const waitMs = this.isNew(notLeader) ? Math.min(timeoutMs, KNOWN_LEADER_MS) : timeoutMs
+    const waitMs = this.knowsOtherLeader(notLeader) ? Math.min(timeoutMs, KNOWN_LEADER_MS) : timeoutMs
     return new Promise((resolve) => {
       const end = (): void => {
         cancel()
@@ -112,7 +111,7 @@ export class AuthorityDriver {
     })
   }
 
-  /** The node leads and has applied an entry of its term, so its applied state is the agreed one. */
+  /** The node leads and has applied an entry of its term, so its state includes everything that earlier leaders committed. */
   get governs(): boolean {
     return this.governing !== undefined
   }
@@ -136,22 +135,23 @@ export class AuthorityDriver {
   }
 
   /** Proposes a command with this leader as the requester, without retries. @throws the same errors as `propose`. */
-  proposeOwn(command: ScheduleStep): Promise<Answer> {
+  proposeOwn(command: Proposal['command']): Promise<Answer> {
     const { core, clock } = this.init
     return this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
   }
 
-  /** The first command that needs a feature enables it. Commands that arrive before this is applied enable it again, which has no effect. */
+  /**
+   * The first command that needs a feature enables it. Commands that arrive before the `feature.enable` entry is applied propose a
+   * harmless duplicate.
+   */
   private async enable(feature: string): Promise<void> {
-    const { core, clock, features } = this.init
     // A new leader must catch up first: an entry that it has not applied yet may already enable the feature.
     if (!this.governs) throw new CodedError('authority.dropped')
-    features.refuseUnlessKnown(feature)
-    const command = { type: 'feature.enable' as const, feature }
-    await this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
+    this.init.features.refuseUnlessKnown(feature)
+    await this.proposeOwn({ type: 'feature.enable', feature })
   }
 
-  /** Enables a feature as soon as every machine supports it. For features that change the mesh's automatic behaviour. */
+  /** Enables a feature as soon as every machine supports it. Used for features that change the mesh's automatic behaviour. */
   enableIfKnown(feature: ProtocolFeature): void {
     const { machine, features, logger } = this.init
     if (!this.governs || machine.features().includes(feature) || !features.isKnownToAll(feature)) return
@@ -223,7 +223,7 @@ export class AuthorityDriver {
     if (event.type === 'lease-granted' || event.type === 'lease-renewed') {
       const isOfClient = event.lease.client !== undefined && proposedAt !== undefined
       this.expiry.start(event.lease, isOfClient ? proposedAt : this.init.clock.now())
-      this.keepTime()
+      this.startTicks()
     }
   }
 
@@ -234,7 +234,7 @@ export class AuthorityDriver {
     if (governs && this.governing !== term) {
       this.governing = term
       this.expiry.begin(this.init.machine.leases(), this.init.clock.now())
-      this.keepTime()
+      this.startTicks()
       this.init.logger.info({ term }, 'this node is now the leader of the lease authority')
     } else if (!governs && this.governing !== undefined) {
       this.governing = undefined
@@ -242,16 +242,16 @@ export class AuthorityDriver {
       this.init.logger.info({ term }, 'this node is not the leader of the lease authority any more')
     }
     if (role !== 'leader') this.dropPending()
-    for (const { notLeader, end } of this.leaderWaits) if (this.isNew(notLeader)) end()
+    for (const { notLeader, end } of this.leaderWaits) if (this.knowsOtherLeader(notLeader)) end()
   }
 
-  private isNew(notLeader: PeerId | undefined): boolean {
+  private knowsOtherLeader(notLeader: PeerId | undefined): boolean {
     const { leader } = this
     return leader !== undefined && leader !== notLeader
   }
 
   /** Checks for expired leases while there are any. */
-  private keepTime(): void {
+  private startTicks(): void {
     this.cancelTick ??= this.init.scheduler.every(EXPIRY_TICK_MS, () => {
       if (this.expiry.isIdle) this.stopTicks()
       else this.expireDue()
@@ -291,7 +291,7 @@ export class AuthorityDriver {
 
   /** Proposes the expiry of due leases, one batch at a time. The next batch follows at once, without waiting for a tick. */
   private expireDue(): void {
-    const { clock, core, logger } = this.init
+    const { clock, logger } = this.init
     const batch = this.expiry.due(clock.now())
     if (batch.length === 0 || this.governing === undefined) return
     const command = { type: 'lease.expire' as const, term: this.governing, leases: [...batch] }
@@ -299,7 +299,7 @@ export class AuthorityDriver {
       this.expiry.settled(batch, outcome, clock.now())
       this.expireDue()
     }
-    this.append({ requester: core.status.self, atUnixMs: clock.wall(), command }).then(
+    this.proposeOwn(command).then(
       () => settled('applied'),
       (error: unknown) => {
         logger.debug({ err: error }, 'expiry was not proposed; tried again later')

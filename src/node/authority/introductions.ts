@@ -1,13 +1,13 @@
 /**
  * Before this node uses Raft with a peer, it asks what the peer remembers of it (ADR 0027).
  *
- * A disk that was replaced by an older copy of itself looks sound, and its node cannot know what it has lost: votes
- * that it gave, entries that it acknowledged. The peers that heard them know. So Raft messages from a peer wait, and
- * none are sent to it, until it has answered. At first they wait until all connected peers have answered, because one
- * peer may know of a vote that must not be given again to another.
+ * A disk that was restored from an older copy is consistent, so the node cannot detect that votes and acknowledged entries are
+ * missing. Only the peers that received them can. So until a peer has answered, its Raft messages are held and none are sent to it.
+ * At startup, all connected peers must answer first, because one peer may remember a vote that this node must not cast again for
+ * another peer.
  *
- * A peer that does not answer in time, or does not know the question, is used all the same. A mesh must be able to
- * elect a leader with a silent machine in it, and waiting does not bring back what no connected peer remembers.
+ * A peer that does not answer in time, or does not support the request, is used anyway. An unresponsive machine must not block
+ * elections, and waiting cannot recover state that no connected peer remembers.
  */
 
 import { type Clock, CodedError, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
@@ -32,7 +32,10 @@ import {
 const ANSWER_MS = 1000
 /** How often to ask a peer whether an older process with this node's identity is still running. */
 const SUCCESSION_POLL_MS = 1000
-/** How long to wait after such a process was reported. It displaces this node's connections, so the next reply may be late. */
+/**
+ * How long to wait after a peer has reported an older process with this node's identity. The older process displaces this node's
+ * connections, so the next reply may be late.
+ */
 const SUCCESSION_MS = 4000
 /** How long to wait for the first peers at startup. Machines on a LAN connect within a second. */
 const FIRST_MEETING_MS = 2000
@@ -57,21 +60,17 @@ interface IntroductionsInit {
   readonly addresses: () => readonly string[]
   /** Called when `peer` remembers Raft state that this node's disk lacks. @param othersVote there are other voters, although the disk lists none. */
   readonly onForgotten: (peer: PeerId, pledge: Pledge, othersVote: boolean) => void
-  readonly onDouble: (peer: PeerId, double: DuplicateProcess) => void
+  readonly onDouble: (double: DuplicateProcess) => void
   /** Called with what `peer` reports about its version, and with `undefined` when the connection has closed. */
   readonly onVersion: (peer: PeerId, facts: VersionFacts | undefined) => void
-}
-
-/** A pending introduction on one connection. It ends when the peer has answered. */
-interface Meeting {
-  readonly over: Promise<void>
 }
 
 export class Introductions {
   readonly process: ProcessName
   private readonly init: IntroductionsInit
   private readonly startedAt: number
-  private readonly meetings = new Map<PeerId, Meeting>()
+  /** The pending introduction on each connection. It resolves when the peer has answered. */
+  private readonly meetings = new Map<PeerId, Promise<void>>()
   private disk: PersistedLogSummary
   /** True from the first moment at which all connected peers have answered. */
   private hasMetAll = false
@@ -94,9 +93,8 @@ export class Introductions {
 
   /** Returns `undefined` if Raft may be used with `peer`. Otherwise returns a promise, after which the caller should check again. */
   untilMet(peer: PeerId): Promise<void> | undefined {
-    if (this.hasMetAll) return this.meetings.get(peer)?.over
-    const all = [...this.meetings.values()].map(({ over }) => over)
-    return all.length === 0 ? undefined : Promise.all(all).then(() => undefined)
+    if (this.hasMetAll) return this.meetings.get(peer)
+    return this.meetings.size === 0 ? undefined : Promise.all(this.meetings.values()).then(() => undefined)
   }
 
   /** Resolves once the peers that connect at startup have answered, or after a timeout if none connects. */
@@ -105,7 +103,7 @@ export class Introductions {
     for (;;) {
       const leftMs = this.succeedsUntil - this.init.clock.now()
       if (leftMs > 0) await sleep(this.init.scheduler, leftMs)
-      else if (this.meetings.size > 0) await Promise.all([...this.meetings.values()].map(({ over }) => over))
+      else if (this.meetings.size > 0) await Promise.all(this.meetings.values())
       else return
     }
   }
@@ -122,14 +120,13 @@ export class Introductions {
 
   private meet(peer: PeerId): void {
     const isPresent = (): boolean => this.meetings.get(peer) === meeting
-    const over = this.ask(peer, isPresent).then(() => {
+    const meeting: Promise<void> = this.ask(peer, isPresent).then(() => {
       if (!isPresent()) return
       this.meetings.delete(peer)
       if (this.meetings.size > 0) return
       this.hasMetAll = true
       this.metAll.resolve()
     })
-    const meeting: Meeting = { over }
     this.meetings.set(peer, meeting)
   }
 
@@ -141,7 +138,7 @@ export class Introductions {
       if (answer === undefined) return
       if (isPresent()) this.init.onVersion(peer, answer.version)
       if (answer.process !== this.process || !isPresent()) continue
-      if (answer.double !== undefined) this.init.onDouble(peer, answer.double)
+      if (answer.double !== undefined) this.init.onDouble(answer.double)
       if (!answer.isSucceeding) return this.compare(peer, answer)
       this.succeedsUntil = this.init.clock.now() + SUCCESSION_MS
       await sleep(this.init.scheduler, SUCCESSION_POLL_MS)

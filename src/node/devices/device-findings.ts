@@ -7,12 +7,14 @@ import { MiB } from '../../base/index.ts'
 import type { Device, DriverSample } from '../../gpu/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
 
-export type WithholdReason =
-  | 'gpu_not_quiet'
-  | 'gpu_driver_silent'
-  | 'gpu_driver_updated'
-  | 'gpu_lost'
-  | 'gpu_unreadable'
+export const WITHHOLD_REASONS = [
+  'gpu_not_quiet',
+  'gpu_driver_silent',
+  'gpu_driver_updated',
+  'gpu_lost',
+  'gpu_unreadable',
+] as const
+export type WithholdReason = (typeof WITHHOLD_REASONS)[number]
 
 export interface DeviceFinding {
   readonly uuid: string
@@ -21,22 +23,22 @@ export interface DeviceFinding {
   readonly detail: string
 }
 
-type ReadySample = Extract<DriverSample, { state: 'ready' }>
+export type ReadySample = Extract<DriverSample, { state: 'ready' }>
 
 /** @param livesAs returns the start time of the process that currently has this pid, so that a reused pid is recognised. */
 export function findUnreleasedDevices(
   { devices }: ReadySample,
   processes: readonly ProcessIdentity[],
-  livesAs: (pid: number) => number | undefined,
+  startTicksOf: (pid: number) => number | undefined,
 ): readonly DeviceFinding[] {
   const ours = new Map(processes.map(({ pid, startTicks }) => [pid, startTicks]))
-  return devices.flatMap((device) => findingOf(device, ours, livesAs) ?? [])
+  return devices.flatMap((device) => findingOf(device, ours, startTicksOf) ?? [])
 }
 
 function findingOf(
   device: Device,
   ours: ReadonlyMap<number, number>,
-  livesAs: (pid: number) => number | undefined,
+  startTicksOf: (pid: number) => number | undefined,
 ): DeviceFinding | undefined {
   const uuid = uuidOf(device)
   const listed = device.processes
@@ -49,8 +51,8 @@ function findingOf(
   const held = listed.value.filter(({ pid }) => {
     const startTicks = ours.get(pid)
     if (startTicks === undefined) return false
-    const lives = livesAs(pid)
-    return lives === undefined || lives === startTicks
+    const currentTicks = startTicksOf(pid)
+    return currentTicks === undefined || currentTicks === startTicks
   })
   if (held.length === 0) return undefined
   const named = held.map(({ pid, usedBytes }) =>

@@ -1,16 +1,15 @@
 /**
- * Proves that the GPUs are released, too. After its processes are gone, the driver may still work for an execution: on a
- * device that hangs, it lists a process and its memory long after the kernel has forgotten the process. So at the end
- * of each execution the driver is asked until it lists none of its processes, as long as there is time. If the driver
- * still lists one then, the end is not proven: the lease runs out by itself, and the device is withheld, with the
- * reason shown, until the driver no longer lists the process.
+ * Proves that an ended execution has released its GPUs. On a hung device, the driver lists a process and its memory long after the
+ * kernel has forgotten the process. So at the end of each execution the driver is polled until it lists none of the execution's
+ * processes. If a process is still listed at the deadline, termination is unproven: the lease is left to expire, and the device is
+ * withheld, with the reason shown, until the driver no longer lists the process.
  *
- * One proof costs one probe of a few milliseconds, and nothing on a machine without a driver. A driver that was found
- * silent does not delay the following ends: they count as unproven at once, until it answers.
+ * One proof costs one probe of a few milliseconds, and nothing on a machine without a driver. While the driver is known to be
+ * unresponsive, proofs fail at once instead of waiting for it.
  *
- * Two things are not proven here: memory that the driver charges to no process, and processes behind NVIDIA's MPS,
- * which are listed under the name of the MPS server. In a pid namespace of its own the node proves nothing, because the
- * driver's pids are not those of the namespace.
+ * Two things are not proven here: memory that the driver charges to no process, and processes behind NVIDIA's MPS, which are listed
+ * under the name of the MPS server. In a pid namespace of its own the node proves nothing, because the driver's pids are not those
+ * of the namespace.
  */
 
 import { type BootMs, type Clock, type GpuKind, LIMITS, type Logger, type NodeId } from '../../base/index.ts'
@@ -19,7 +18,13 @@ import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
-import { blocksReleaseProof, type DeviceFinding, findUnreleasedDevices, uuidOf } from './device-findings.ts'
+import {
+  blocksReleaseProof,
+  type DeviceFinding,
+  findUnreleasedDevices,
+  type ReadySample,
+  uuidOf,
+} from './device-findings.ts'
 import { isDesktop } from './gpu-users.ts'
 import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
 
@@ -99,10 +104,7 @@ export class DeviceWatch {
     this.held = new WithheldDevices({ ...init, wall: () => init.clock.wall() })
   }
 
-  /**
-   * Opens the driver, so that the first proof need not wait for that, and continues with the devices that were withheld
-   * before the restart.
-   */
+  /** Opens the driver ahead of the first proof, and rechecks the devices that were withheld before the restart. */
   start(): void {
     this.cancelProbes = this.init.scheduler.every(this.init.pollEveryMs, () => void this.probeAgain())
     void this.probeAgain()
@@ -220,7 +222,7 @@ export class DeviceWatch {
     this.init.onWithheld(undefined)
   }
 
-  /** Also finds a driver that was installed after the node started, and notices one that was removed. */
+  /** The periodic probe. It also finds a driver that was installed after the node started, and notices one that was removed. */
   private async probeAgain(): Promise<void> {
     const wasThere = this.lastState === 'ready' || this.isSilent
     const isWanted = this.init.driver.isThere || wasThere || this.held.list().length > 0
@@ -229,9 +231,9 @@ export class DeviceWatch {
     const sample = await this.probe(false)
     this.isProbing = false
     if (this.stopped) return
-    this.mayRest(sample)
+    this.restIfUnused(sample)
     if (sample.state === 'absent') for (const { uuid } of this.held.list()) this.release(uuid)
-    if (sample.state === 'ready') for (const device of this.held.list()) this.judgeAgain(device, sample)
+    if (sample.state === 'ready') for (const device of this.held.list()) this.recheckWithheld(device, sample)
     if (sample.state === 'outdated')
       this.withhold([{ uuid: this.everyDevice, reason: 'gpu_driver_updated', detail: sample.reason }], [])
   }
@@ -245,7 +247,7 @@ export class DeviceWatch {
   }
 
   /** Lets devices sleep when no process uses them. */
-  private mayRest(sample: DriverSample): void {
+  private restIfUnused(sample: DriverSample): void {
     const { driver, clock, desktopMib } = this.init
     if (sample.state !== 'ready' || driver.power === 'always-on') return
     if (sample.devices.some((device) => isUsed(device, desktopMib))) return
@@ -254,7 +256,7 @@ export class DeviceWatch {
   }
 
   /** Releases a withheld device that has no finding any more. That includes an unplugged device, which the driver no longer lists. */
-  private judgeAgain(device: WithheldDevice, sample: Extract<DriverSample, { state: 'ready' }>): void {
+  private recheckWithheld(device: WithheldDevice, sample: ReadySample): void {
     const findings = findUnreleasedDevices(sample, device.processes, this.init.livesAs)
     const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === this.everyDevice)
     this.withhold(about, device.processes)

@@ -8,7 +8,7 @@ import type { MetaStore } from '../../store/index.ts'
 import { loadSavedItems } from '../../store/index.ts'
 import type { WithheldGpuView } from '../control/views/node-view.ts'
 import type { EventSink } from '../events/node-events.ts'
-import type { DeviceFinding, WithholdReason } from './device-findings.ts'
+import { type DeviceFinding, WITHHOLD_REASONS, type WithholdReason } from './device-findings.ts'
 
 const KEYS = { nvidia: 'withheld-devices', amd: 'withheld-amd-devices' } as const
 
@@ -18,20 +18,12 @@ export const ALL_DEVICES_PLACEHOLDER = { nvidia: 'every device', amd: 'every AMD
 /** One entry for each device that a driver can list, and one for `ALL_DEVICES_PLACEHOLDER`. */
 const ENTRIES_MAX = LIMITS.gpuDevicesMax + 1
 
-const reasons = [
-  'gpu_not_quiet',
-  'gpu_driver_silent',
-  'gpu_driver_updated',
-  'gpu_lost',
-  'gpu_unreadable',
-] as const satisfies readonly WithholdReason[]
-
 const entrySchema = z.strictObject({
   uuid: z.string(),
-  reason: z.enum(reasons),
+  reason: z.enum(WITHHOLD_REASONS),
   detail: z.string(),
   sinceUnixMs: z.number().transform((value) => value as UnixMs),
-  /** The device is free when the driver lists none of these. */
+  /** The device is free when the driver lists none of these processes. */
   processes: z
     .array(z.strictObject({ pid: z.number().int(), startTicks: z.number().int() }))
     .max(LIMITS.execProcessesToldMax),
@@ -118,7 +110,7 @@ export const withheldView = ({ uuid, reason, detail, sinceUnixMs }: WithheldDevi
   sinceUnixMs,
 })
 
-/** For the record that other nodes see; empty while nothing is withheld. */
+/** The fields for the node record; empty while nothing is withheld. */
 export function withheldFields(withheld: readonly WithheldDevice[]): Pick<NodeRecord, 'gpus_withheld'> {
   if (withheld.length === 0) return {}
   const told = withheld.slice(0, LIMITS.gpuDevicesMax)

@@ -57,14 +57,13 @@ interface MembershipDriverInit {
   /** The generation of this run: persisted, and higher than that of every earlier run. */
   readonly life: number
   /** Resolves when the generation is on disk. */
-  readonly keepGeneration: (life: number) => Promise<void>
+  readonly keepGeneration: (generation: number) => Promise<void>
   readonly options: MembershipOptions
   readonly farOptions?: MembershipOptions
   /** The authority's clock, which decides when time-limited memberships expire. */
   readonly authorityNow: () => UnixMs
   readonly signer: RecordSigner
   readonly links: LinkWatch
-  /** The node's record as it is now. */
   readonly ownRecord: () => NodeRecord
   /** Called with the new record of another member, which may name better addresses than the known ones. */
   readonly onRecord: (peer: PeerId, record: NodeRecord) => void
@@ -245,7 +244,8 @@ export class MembershipDriver {
   }
 
   /**
-   * A timer that fires too early finds nothing due and is set again, which is cheaper than a new timer at each step.
+   * Sets the timer for the core's next deadline. An earlier timer is kept, because waking up early is cheaper than a new timer at each
+   * step.
    */
   private arm(): void {
     const { clock, scheduler } = this.init
@@ -321,11 +321,14 @@ export class MembershipDriver {
    * Persists the generation that the core chose after finding that the mesh knows a higher one than the disk. All other effects wait for
    * the write, so that no generation is ever reused.
    */
-  private async takeGeneration(life: number): Promise<void> {
-    this.init.logger.warn({ life }, 'the mesh remembers a later start of this node than its disk does')
+  private async takeGeneration(generation: number): Promise<void> {
+    this.init.logger.warn(
+      { life: generation },
+      'the mesh remembers a later start of this node than its disk does',
+    )
     this.isHeld = true
     try {
-      await this.init.keepGeneration(life)
+      await this.init.keepGeneration(generation)
     } catch (thrown) {
       return this.init.fatal(toCodedError(thrown))
     }

@@ -131,7 +131,7 @@ export interface MeshNodeInit {
   readonly devices?: TaskDevices
   /** Absent where nothing can be reserved, as in most simulations. */
   readonly machine?: MachineMeter | undefined
-  /** Features add to it after the node is constructed. */
+  /** Features add their hooks after the node is constructed. */
   readonly hooks: HookSet
   readonly clock: Clock
   readonly scheduler: Scheduler
@@ -148,7 +148,7 @@ export interface MeshNodeInit {
   /** The generation of this run: persisted, and higher than that of every earlier run. */
   readonly life: number
   /** Persists a higher generation. */
-  readonly keepGeneration: (life: number) => Promise<void>
+  readonly keepGeneration: (generation: number) => Promise<void>
   readonly recordSigner: RecordSigner
   readonly registry: MemberRegistry
   /** Absent in a simulation. */
@@ -197,7 +197,7 @@ export class MeshNode {
   private readonly init: MeshNodeInit
   private readonly raft: RaftDriver
   private readonly answer: ReturnType<typeof serveAuthority>
-  private readonly wishes: RequiredConnections
+  private readonly requiredConnections: RequiredConnections
   private readonly link: TaskLink
   private readonly clocks: WorkerClocks
   private readonly ownClock: BootClockMonitor
@@ -244,7 +244,7 @@ export class MeshNode {
       refuseBarred: (from, command) => this.orders.refuseBarred(from, command, this.expulsions),
       refuseOutdated: (from) => this.features.refuseOutdated(from),
       checkKey: (from, command) => this.takeovers.keys.check(from, command),
-      onForgotten: (peer) => this.disks.lives.forget(peer),
+      onForgotten: (peer) => this.disks.generations.forget(peer),
     })
     new RosterExchange({ rpc: this.rpc, transport, registry, logger: logger.child({ room: 'roster' }) })
     this.orders = createOrdersDriver(
@@ -268,7 +268,7 @@ export class MeshNode {
       logger: logger.child({ room: 'membership' }),
     })
     this.membership = this.createMembership()
-    this.wishes = new RequiredConnections({
+    this.requiredConnections = new RequiredConnections({
       transport,
       scheduler,
       needs: [
@@ -289,14 +289,14 @@ export class MeshNode {
     for (const tell of this.hooks.all('onWorkStart')) tell()
     this.disks.start()
     this.membership.start()
-    this.wishes.start()
+    this.requiredConnections.start()
     this.orders.start()
     this.wallClocks.start()
     this.absences.start()
     this.rootKeys.start()
   }
 
-  /** Ends the work first, while leases can still be returned and results sent. */
+  /** Stops tasks first, while leases can still be released and results sent. */
   async stop(timeout: Promise<void>): Promise<void> {
     this.stopping = true
     for (const tell of this.hooks.all('onWorkStop').toReversed()) tell()
@@ -307,7 +307,7 @@ export class MeshNode {
     await Promise.race([this.worker.stop(), timeout])
     await Promise.race([this.autopilot.handOver(), timeout])
     this.membership.stop()
-    this.wishes.stop()
+    this.requiredConnections.stop()
     this.orders.stop()
     this.wallClocks.stop()
     this.absences.stop()
@@ -321,7 +321,7 @@ export class MeshNode {
       this.addresses.saved(),
       this.init.registry.saved(),
       this.orders.saved(),
-      this.disks.lives.saved(),
+      this.disks.generations.saved(),
     ])
   }
 
@@ -340,13 +340,13 @@ export class MeshNode {
     this.authority.observe()
     this.autopilot.observe()
     this.events.authorityObserved(this.core.status)
-    this.disks.lives.heard()
+    this.disks.generations.heard()
     this.rollCall.observe()
-    const steers = this.authority.governs && !this.stopping
-    for (const tell of this.hooks.all('onAuthorityChanged')) tell(steers)
-    if (steers === (this.cancelAutopilot !== undefined)) return
+    const leads = this.authority.governs && !this.stopping
+    for (const tell of this.hooks.all('onAuthorityChanged')) tell(leads)
+    if (leads === (this.cancelAutopilot !== undefined)) return
     this.cancelAutopilot?.()
-    this.cancelAutopilot = steers
+    this.cancelAutopilot = leads
       ? this.init.scheduler.every(AUTOPILOT_TICK_MS, () => this.autopilot.tick())
       : undefined
   }
@@ -376,25 +376,17 @@ export class MeshNode {
 
   private onAuthorityEvent(event: AuthorityEvent): void {
     this.events.authorityEvent(event)
-    const { orders, submitter, worker } = this
-    dispatchAuthorityEvent(event, {
-      machine: this.authority.machine,
-      registry: this.init.registry,
-      orders,
-      submitter,
-      worker,
-    })
+    dispatchAuthorityEvent(event, this.init.registry, this)
     for (const tell of this.hooks.all('onAuthorityEvent')) tell(event)
     // Another node may have free capacity now.
     if (event.type === 'lease-ended') this.queue.changed()
   }
 
   private createRaftDriver(): RaftDriver {
-    const { stores, transport, scheduler, logger, config, fatal } = this.init
+    const { stores, logger, config } = this.init
     return new RaftDriver({
+      ...this.init,
       core: this.core,
-      transport,
-      scheduler,
       logger: logger.child({ room: 'raft' }),
       tickMs: config.timings.raftTickMs,
       slowness: () => 1 + this.membership.localHealth,
@@ -412,17 +404,14 @@ export class MeshNode {
         await stores.log.compact(base)
       },
       observe: () => this.observeAuthority(),
-      fatal,
     })
   }
 
   private createClient(): AuthorityClient {
-    const { transport, clock, scheduler, random } = this.init
+    const { transport, random } = this.init
     return new AuthorityClient({
+      ...this.init,
       rpc: this.rpc,
-      transport,
-      clock,
-      scheduler,
       random: random.fork(),
       knownLeader: () => this.authority.leader,
       leaderUpdate: (notLeader, timeoutMs) => this.authority.leaderUpdate(notLeader, timeoutMs),
@@ -486,16 +475,14 @@ export class MeshNode {
   }
 
   private createSubmitter(): Submitter {
-    const { transport, clock, scheduler, random, logger, config, stores, identity, fatal } = this.init
+    const { random, logger, config, stores, identity } = this.init
     return new Submitter({
+      ...this.init,
       self: { peer: identity.peerId, nodeId: identity.nodeId },
       scope: identity.scopeId,
-      transport,
-      clock,
       clocks: this.clocks,
       rpc: this.rpc,
       sleptMs: this.absences.recentMs,
-      scheduler,
       authority: this.client,
       journal: stores.submitterJournal,
       outputs: stores.outputs.submitter,
@@ -503,7 +490,6 @@ export class MeshNode {
       logger: logger.child({ room: 'submitter' }),
       events: this.events,
       leaseTtlMs: config.leaseTtlMs,
-      taskIds: this.init.taskIds,
       random: random.fork(),
       spanMs: (ttlMs) => expirySpanMs(ttlMs, this.ownClock.driftRatio),
       rights: this.rights,
@@ -524,28 +510,21 @@ export class MeshNode {
       rollCall: this.rollCall,
       isRemoteOff: () => !config.remote.remoteExecute,
       takesInput: (peer) => this.features.knows(peer, 'command_input'),
-      fatal,
     })
   }
 
   private createMembership(): MembershipDriver {
-    const { transport, registry, clock, scheduler, random, logger, life, keepGeneration, config } = this.init
+    const { transport, random, logger, config } = this.init
     return new MembershipDriver({
-      transport,
-      registry,
-      clock,
-      scheduler,
+      ...this.init,
       random: random.fork(),
       logger: logger.child({ room: 'membership' }),
-      life,
-      keepGeneration,
       signer: this.init.recordSigner,
       links: this.links,
       onChanged: (change) => {
         this.events.memberChanged(change)
         this.queue.changed()
       },
-      fatal: this.init.fatal,
       ...membershipTimings(config.preset),
       authorityNow: () => this.authorityNow,
       ownRecord: () => ({

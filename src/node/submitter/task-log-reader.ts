@@ -19,7 +19,7 @@ export interface PrintingTask {
 
 const LINE_FEED = 0x0a
 /** How far back the search for the last lines begins. The distance doubles each time. */
-const LOOK_BACK_BYTES = 64 * 1024
+const TAIL_SEARCH_BYTES = 64 * 1024
 
 /**
  * Without `follow`, reads what was printed until now, and nothing that the task prints meanwhile.
@@ -32,8 +32,9 @@ export async function readTaskLog(
   report: (event: LogEvent) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
-  const { promise: aborted, resolve: abort } = Promise.withResolvers<void>()
-  signal.addEventListener('abort', () => abort(), { once: true })
+  // Each wait has its own promise. A race against one long-lived abort promise would leak a reaction per wait.
+  let wake: (() => void) | undefined
+  signal.addEventListener('abort', () => wake?.(), { once: true })
   const moment = log.end
   let at = await findTailOffset(log, moment, tail)
   if (tellsPosition) await report({ type: 'missing', bytes: 0, position: at })
@@ -44,7 +45,11 @@ export async function readTaskLog(
     const end = follow ? log.end : moment
     if (at < end) at = await readNextLogPart(log, at, end, report)
     else if (isSettled || !follow) return
-    else await Promise.race([nextChange, aborted])
+    else
+      await new Promise<void>((resolve, reject) => {
+        wake = resolve
+        nextChange.then(resolve, reject)
+      })
   }
   throw new CodedError('node.stopping')
 }
@@ -73,8 +78,8 @@ export async function readNextLogPart(
 }
 
 /**
- * The position to read from. If the tail reaches further back than the log does, this is a position that was removed,
- * so that the reader is told about the gap.
+ * The position to read from. If the tail reaches further back than the log does, the position lies before the log's beginning, so
+ * that the reader is told about the gap.
  */
 export async function findTailOffset(
   log: ReadableLog,
@@ -84,7 +89,7 @@ export async function findTailOffset(
   if (tail === undefined) return 0
   if ('from' in tail) return tail.from
   if ('bytes' in tail) return Math.max(0, end - tail.bytes)
-  for (let back = LOOK_BACK_BYTES; ; back *= 2) {
+  for (let back = TAIL_SEARCH_BYTES; ; back *= 2) {
     const { begin } = log
     const from = Math.max(begin, end - back)
     const starts = await lineStarts(log, from, end, tail.lines)

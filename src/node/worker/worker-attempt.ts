@@ -1,7 +1,7 @@
 /**
- * One attempt at this worker, from the offer to the acknowledged result. It carries out what the pure core
- * (`task/offered-task.ts`) decides. Events are handled one after another, each with its effects in order. Long
- * operations (renewing, executing) run beside them and return as events.
+ * One attempt at this worker, from the offer to the acknowledged result. It carries out what the pure core (`task/offered-task.ts`)
+ * decides. Events are handled one after another, each with its effects in order. Lease renewals and the execution run in the
+ * background, and report their results as events.
  */
 
 import {
@@ -36,7 +36,7 @@ import { ON_DEMAND_DIAL_TIMEOUT_MS } from '../transport/demand-queue.ts'
 import { AttemptExecution } from './attempt-execution.ts'
 import { attemptFiles } from './attempt-files.ts'
 import { AttemptInput } from './attempt-input.ts'
-import { AttemptLeases, type LeaseRenewal } from './attempt-leases.ts'
+import { AttemptLeases, type LeaseRenewal, NEVER_DUE } from './attempt-leases.ts'
 import type { AttemptOutput, SendOutput } from './attempt-output.ts'
 import { AttemptWatch } from './attempt-watch.ts'
 import { executionIdOf } from './execution-spec.ts'
@@ -49,8 +49,7 @@ import type { WorkerContext } from './worker-context.ts'
 /** How long start and result messages are delayed for batching while more offers are queued on this worker. */
 const BUSY_START_MS = 100
 const BUSY_RESULT_MS = 80
-
-const NEVER = bootMs(Number.MAX_SAFE_INTEGER)
+const NO_FILE_PROGRESS = { files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 }
 
 /** The parts of the node that an attempt uses, and callbacks to its worker. */
 export interface AttemptContext extends WorkerContext {
@@ -73,9 +72,9 @@ export class WorkerAttempt {
   private readonly masked: MaskedOutput | undefined
   private readonly execution: AttemptExecution
   private chain: Promise<void> = Promise.resolve()
-  private keptUntil = NEVER
+  private keptUntil = NEVER_DUE
   /** The start message, while it waits to be sent. */
-  private untold: TaskMessage | undefined
+  private pendingStart: TaskMessage | undefined
 
   /** @param hasSpool whether the node had stored output of the attempt before it restarted. */
   constructor(context: AttemptContext, task: OfferedTask, hasSpool = false) {
@@ -98,7 +97,7 @@ export class WorkerAttempt {
     this.masked = this.createMask(output)
     this.output = this.masked ?? output
     const hasInput = record.work !== undefined && commandOf(record.work)?.input === true
-    this.input = hasInput ? new AttemptInput((bytes) => this.sayRead(bytes)) : undefined
+    this.input = hasInput ? new AttemptInput((bytes) => this.sendReadCount(bytes)) : undefined
     this.execution = this.createExecution()
   }
 
@@ -115,7 +114,7 @@ export class WorkerAttempt {
   /** `tick` has nothing to do before this time, unless an order arrives. */
   get dueAt(): BootMs {
     const own = this.ended ? this.keptUntil : this.watch.dueAt
-    return bootMs(Math.min(own, this.leases?.dueAt ?? NEVER))
+    return bootMs(Math.min(own, this.leases?.dueAt ?? NEVER_DUE))
   }
 
   /** Handles the event after the earlier ones; resolves when its effects are carried out. */
@@ -126,12 +125,13 @@ export class WorkerAttempt {
     return this.chain
   }
 
-  /** @param quiet whether all processes started before the restart have provably terminated. */
-  async recover(quiet: boolean): Promise<void> {
+  /** @param isTerminated whether all processes started before the restart have provably terminated. */
+  async recover(isTerminated: boolean): Promise<void> {
     await this.spool?.recover()
     // A command can have written files before its start was in the journal.
-    const files = quiet && this.task.record.state !== 'new' ? await this.execution.recoverFiles() : undefined
-    await this.handle({ type: 'recovered', quiet, outputBytes: this.output.totalBytes, files })
+    const files =
+      isTerminated && this.task.record.state !== 'new' ? await this.execution.recoverFiles() : undefined
+    await this.handle({ type: 'recovered', quiet: isTerminated, outputBytes: this.output.totalBytes, files })
   }
 
   /** The output that is still on this machine. Only a detached attempt has any. */
@@ -176,7 +176,7 @@ export class WorkerAttempt {
     this.execution.warnOnce(line, afterMs)
   }
 
-  /** The lease was taken back: the execution ends now, and none may start. */
+  /** Stops the execution, or prevents its start. */
   leaseRevoked(): void {
     this.leases?.revoked()
     if (this.ended) void this.handle({ type: 'kept-long-enough' })
@@ -264,9 +264,9 @@ export class WorkerAttempt {
       case 'keep-lease':
         return this.keepLease()
       case 'send':
-        return this.saySoon(effect.message)
+        return this.sendSoon(effect.message)
       case 'report':
-        return this.output.whenSent(() => this.say(effect.message))
+        return this.output.whenSent(() => this.send(effect.message))
       case 'run':
         return this.recordRun(effect)
       case 'forget':
@@ -281,47 +281,47 @@ export class WorkerAttempt {
   }
 
   /** Delays the start message briefly, because an immediate result makes it redundant. Any other message flushes it first. */
-  private saySoon(message: TaskMessage): void {
-    this.untold = message
-    this.context.scheduler.after(this.isOneOfMany ? BUSY_START_MS : 0, () => this.tell())
+  private sendSoon(message: TaskMessage): void {
+    this.pendingStart = message
+    this.context.scheduler.after(this.mayBatchReports ? BUSY_START_MS : 0, () => this.flushStart())
   }
 
-  private tell(): void {
-    const { untold } = this
-    this.untold = undefined
-    if (untold !== undefined) this.say(untold)
+  private flushStart(): void {
+    const { pendingStart } = this
+    this.pendingStart = undefined
+    if (pendingStart !== undefined) this.send(pendingStart)
   }
 
-  /** Without a connection nothing is queued: after the reconnect everything that matters is sent again. */
-  private say(message: TaskMessage): void {
+  /** Drops the message while the submitter is disconnected. `submitterBack` resends the necessary messages after the reconnect. */
+  private send(message: TaskMessage): void {
     const { transport, link } = this.context
-    if (message.type === 'remote_task_result') this.untold = undefined
-    this.tell()
+    if (message.type === 'remote_task_result') this.pendingStart = undefined
+    this.flushStart()
     const { submitter } = this.task
-    if (!this.isReachable()) transport.want(submitter, ON_DEMAND_DIAL_TIMEOUT_MS)
-    else if (message.type === 'remote_task_result' && this.isOneOfMany)
+    if (!this.isSubmitterConnected()) transport.want(submitter, ON_DEMAND_DIAL_TIMEOUT_MS)
+    else if (message.type === 'remote_task_result' && this.mayBatchReports)
       link.sendSoon(submitter, message, BUSY_RESULT_MS)
     else link.send(submitter, message)
   }
 
   /** Whether reports may be batched into one frame and one write at the submitter. Queued offers keep the cores busy meanwhile. */
-  private get isOneOfMany(): boolean {
+  private get mayBatchReports(): boolean {
     return (
       this.context.reservations.hasWorkAhead && this.isDetached && this.task.record.stopCause === undefined
     )
   }
 
-  private isReachable(): boolean {
+  isSubmitterConnected(): boolean {
     const { transport } = this.context
     const { submitter } = this.task
     return submitter === transport.self || transport.isConnected(submitter)
   }
 
   private readonly sendOutput: SendOutput = (piece) =>
-    this.say({ type: 'remote_task_output', ...this.names(), ...piece })
+    this.send({ type: 'remote_task_output', ...this.names(), ...piece })
 
-  private sayRead(bytes: number): void {
-    this.say({ type: 'remote_task_input_read', ...this.names(), bytes })
+  private sendReadCount(bytes: number): void {
+    this.send({ type: 'remote_task_input_read', ...this.names(), bytes })
   }
 
   private names(): AttemptFields {
@@ -399,7 +399,7 @@ export class WorkerAttempt {
       now: () => clock.now(),
       renew: (deadlineMs) => this.renew(deadlineMs),
       mayRenew: () => this.watch.mayRenew,
-      askSubmitter: (sequence) => this.say({ type: 'remote_task_renew', ...this.names(), sequence }),
+      askSubmitter: (sequence) => this.send({ type: 'remote_task_renew', ...this.names(), sequence }),
       unrenewed: () => void this.handle({ type: 'unrenewed' }),
       extended: (deadline) => this.execution.extend(deadline),
     })
@@ -415,18 +415,9 @@ export class WorkerAttempt {
       leases,
       watch,
       files: attemptFiles(context, this.task.record, (going) =>
-        this.say({ type: 'remote_task_files', ...this.names(), ...going }),
+        this.send({ type: 'remote_task_files', ...this.names(), ...going }),
       ),
-      onPull: (pull) =>
-        this.say({
-          type: 'remote_task_files',
-          ...this.names(),
-          files: 0,
-          filesTotal: 0,
-          bytes: 0,
-          bytesTotal: 0,
-          pull,
-        }),
+      onPull: (pull) => this.send({ type: 'remote_task_files', ...this.names(), ...NO_FILE_PROGRESS, pull }),
       onStarted: (pid) => this.handle({ type: 'started', pid }),
       onEnded: (outcome) => {
         // Close the output only here: an interrupt leaves it open, so that nothing is dropped while the command saves its work.
@@ -458,7 +449,7 @@ export class WorkerAttempt {
       clock: this.context.clock,
       isOnDisk,
       open: () => this.context.outputs.open(executionIdOf(this.task.record)),
-      isConnected: () => this.isReachable(),
+      isConnected: () => this.isSubmitterConnected(),
       send: this.sendOutput,
       onProblem: (thrown) => this.spoolFailed(thrown),
     })

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { listKernelFolder, readKernelFile } from './kernel-files.ts'
 
-/** Every CUDA program opens these. WSL has only the last one, for all GPUs. */
+/** Every CUDA program opens these devices. WSL has only `dxg`, which serves all GPUs. */
 const SHARED = ['nvidiactl', 'nvidia-uvm', 'nvidia-uvm-tools', 'dxg']
 
 interface NvidiaNodes {
@@ -19,7 +19,7 @@ export function findNvidiaDeviceNodes(uuids: readonly string[], root = '/'): Nvi
   const folder = join(root, 'proc/driver/nvidia/gpus')
   const minors = new Map(
     listKernelFolder(folder).map((address) => {
-      const text = readKernelFile(join(folder, address, 'information')) ?? ''
+      const text = readKernelFile(join(folder, address, 'information'))
       return [/^GPU UUID:\s*(\S+)/m.exec(text)?.[1], /^Device Minor:\s*(\d+)/m.exec(text)?.[1]]
     }),
   )

@@ -1,10 +1,13 @@
-/** Which program a process belongs to, for a process that the GPU driver lists. */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+/** Reads the ancestors, sockets and namespaces of a process, to identify the program behind a pid that the GPU driver lists. */
+
+import { readFileSync, readlinkSync } from 'node:fs'
+import { tryOrUndefined } from '../../base/index.ts'
+import { listKernelFolder } from './kernel-files.ts'
 import { readProcess, readStatus } from './processes.ts'
 
 interface Ancestor {
   readonly pid: number
-  /** The kernel keeps 15 characters. */
+  /** The program name, which the kernel truncates to 15 characters. */
   readonly name: string
 }
 
@@ -19,25 +22,17 @@ export function ancestryOf(pid: number): readonly Ancestor[] {
   return found
 }
 
-/** False also for a process of another account. */
+/** Always false for a process of another account, whose descriptors cannot be read. */
 export function hasSocket(pid: number, inode: string): boolean {
-  const files = orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? []
+  const files = listKernelFolder(`/proc/${pid}/fd`)
   return files.some(
-    (file) => orUndefined(() => readlinkSync(`/proc/${pid}/fd/${file}`)) === `socket:[${inode}]`,
+    (file) => tryOrUndefined(() => readlinkSync(`/proc/${pid}/fd/${file}`)) === `socket:[${inode}]`,
   )
 }
 
 /** Whether we can see the sockets of process `pid`: it must belong to our account and not be in a container. */
 export function canSeeSocketsOf(pid: number): boolean {
-  return orUndefined(() => readlinkSync(`/proc/${pid}/ns/net`)) === readlinkSync('/proc/self/ns/net')
-}
-
-function orUndefined<Value>(read: () => Value): Value | undefined {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => readlinkSync(`/proc/${pid}/ns/net`)) === readlinkSync('/proc/self/ns/net')
 }
 
 /** Translates a path as process `pid` sees it (with its own working directory and root) into a path that we can open. */

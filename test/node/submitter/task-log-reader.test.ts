@@ -1,3 +1,4 @@
+import { queryObjects } from 'node:v8'
 import { expect, test } from 'vitest'
 import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import type { CodedError } from '../../../src/base/index.ts'
@@ -192,4 +193,18 @@ test('a node that stops says so to those who follow', async () => {
     stopping.signal,
   )
   await expect(reading).rejects.toMatchObject({ code: 'node.stopping' } satisfies Partial<CodedError>)
+})
+
+test('with --follow: a thousand changes of the task leave no promises behind', async () => {
+  const task = new Task()
+  const before = queryObjects(Promise, { format: 'count' })
+  let changes = 0
+  let added = 0
+  task.nextChange = async () => {
+    if (++changes < 1000) return
+    added = queryObjects(Promise, { format: 'count' }) - before
+    task.end()
+  }
+  await read(await newLog(), { follow: true, tail: undefined }, task)
+  expect(added).toBeLessThan(500)
 })

@@ -23,7 +23,7 @@ import { newestFirst, pageOf } from '../listing.ts'
 import { ANYWHERE_CALLS } from '../spec.ts'
 import { ignoreUnknownCallError } from './find-task.ts'
 
-/** Ended tasks that are listed by default: the list should fit on a screen. */
+/** The default number of ended tasks to list, chosen to fit on a screen. */
 const ENDED_LISTED = 20
 /** The limit with --all or --state. It exceeds the journal's capacity, so that these options list the whole journal. */
 const MANY_LISTED = 1000
@@ -120,8 +120,7 @@ async function queryOf(
   const { mesh, since, on: node, members, before } = options
   await checkNodeSupportsOptions(cli, { '--mesh': mesh, '--members': members }, '0.3')
   const array = members === undefined ? undefined : await cli.client.task(await cli.task(members))
-  const { createdUnixMs, taskId } =
-    before === undefined ? NO_TASK : await cli.client.task(await cli.task(before))
+  const cursor = before === undefined ? undefined : await cli.client.task(await cli.task(before))
   return {
     node,
     text: words.join(' '),
@@ -130,11 +129,9 @@ async function queryOf(
     // List array members individually for JSON, whose consumers expect them, and for `--on`, because an array itself runs on no machine.
     members: (cli.json && mesh !== true) || node !== undefined ? 'all' : 'folded',
     sinceUnixMs: since === undefined ? undefined : unixMs(cli.io.now() - since),
-    before: taskId && { createdUnixMs, taskId },
+    before: cursor && { createdUnixMs: cursor.createdUnixMs, taskId: cursor.taskId },
   }
 }
-
-const NO_TASK = { createdUnixMs: undefined, taskId: undefined }
 
 /** Reads pages until it has `limit` tasks. */
 async function collect(cli: Cli, query: Omit<TaskQuery, 'limit'>, limit: number): Promise<TaskPage> {
@@ -170,7 +167,7 @@ function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): read
     origin,
     ...(tasks.some(({ typedOn }) => typedOn !== undefined) ? [keeper] : []),
     { title: 'CREATED', cell: (task) => ago(now - task.createdUnixMs) },
-    // Only the first line fits into a table. `populi task` shows all of them.
+    // A table has space for only the first line of the outcome. `populi task` shows all lines.
     {
       title: 'OUTCOME',
       shrinks: true,

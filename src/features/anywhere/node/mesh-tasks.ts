@@ -61,7 +61,10 @@ export class MeshTasks {
     node.rpc.handle(LIST, (query, from) => {
       this.refuseBarred(from)
       const { tasks, next } = this.known.list(query, 'other machine')
-      return { ...fitting({ tasks: tasks.map(abridgeTaskView), next }), isPrivate: config.hasPrivateTasks }
+      return {
+        ...shrinkToSizeLimit({ tasks: tasks.map(abridgeTaskView), next }),
+        isPrivate: config.hasPrivateTasks,
+      }
     })
     node.rpc.handle(LOCATE, ({ taskId }, from) => {
       this.refuseBarred(from)
@@ -103,7 +106,7 @@ export class MeshTasks {
     return { ...mergeTaskPages(told, query.limit), unasked: [...unasked, ...hidden] }
   }
 
-  /** The machine that knows most about a task. The search ends as soon as the submitter has answered. */
+  /** Finds the machine with the most reliable view of a task. The search ends as soon as the submitter has answered. */
   async locate(taskId: TaskId): Promise<{ holder: Holder | undefined; unasked: readonly UnqueriedNode[] }> {
     const { node, identity } = this.host
     const own = this.known.get(taskId, 'mesh')
@@ -146,8 +149,8 @@ export class MeshTasks {
   }
 }
 
-function fitting(page: Page): Page {
+function shrinkToSizeLimit(page: Page): Page {
   const { length } = page.tasks
   if (length <= 1 || Buffer.byteLength(toJson(page)) <= LIMITS.taskPageBytesMax) return page
-  return fitting(mergeTaskPages([page], Math.floor(length / 2)))
+  return shrinkToSizeLimit(mergeTaskPages([page], Math.floor(length / 2)))
 }

@@ -6,7 +6,6 @@ import {
   type Clock,
   CodedError,
   describeFileError,
-  type ExecutionId,
   LIMITS,
   type Logger,
   type PeerId,
@@ -50,7 +49,7 @@ interface NodeParts {
 }
 
 const PIECE_MS_MAX = 30_000
-/** A user waits for this request. The transfer continues after the timeout. */
+/** The timeout of a fetch is short, because a user is waiting. The transfer continues after the timeout. */
 const FETCH_MS_MAX = 5000
 
 const PUT = peerRequest('artifacts.put', { roles: EXECUTING_ROLES, input: pieceSchema, output: EMPTY_BODY })
@@ -73,24 +72,25 @@ export class Artifacts {
   readonly outbox: Outbox
   private readonly events: EventSink
   private readonly node: NodeParts
-  private readonly kept: ArtifactStore
+  private readonly store: ArtifactStore
 
   constructor(init: ArtifactsInit, node: NodeParts) {
     this.events = init.events
     this.node = node
     const known = (): ReadonlySet<string> => new Set(node.submitter.records().map((task) => task.taskId))
-    this.kept = new ArtifactStore(join(init.dataDir, 'artifacts'), known)
+    this.store = new ArtifactStore(join(init.dataDir, 'artifacts'), known)
     this.outbox = new Outbox({
       ...init,
       folder: join(init.dataDir, 'artifacts-out'),
       canReach: (peer) =>
         peer === init.identity.peerId || (node.canReach(peer) && node.features.knows(peer, 'artifacts')),
-      send: (to, execution, piece) => this.send(to, execution, piece),
-      lost: (submitter, execution) => this.lost(submitter, execution, 'net.peer_unreachable'),
+      send: async (to, execution, piece) =>
+        void (await node.rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)),
+      lost: (submitter, execution) => this.recordLoss(submitter, execution, 'net.peer_unreachable'),
     })
   }
 
-  /** Call this when the submitter has read its journal. Before that, it would tell a worker that its task is unknown. */
+  /** Call this after the submitter has loaded its journal. Any earlier, workers would be told that their tasks are unknown. */
   start(): Promise<void> {
     const { rpc } = this.node
     rpc.handle(PUT, (piece, from) => this.receive(from, piece))
@@ -108,10 +108,10 @@ export class Artifacts {
     }
     const { record } = this.node.submitter.find(id).task
     const missing = fetches ? await this.fetch(record) : undefined
-    if (add !== undefined) await this.kept.put(id, await piecesToAdd(add))
+    if (add !== undefined) await this.store.put(id, await piecesToAdd(add))
     if (piece !== undefined)
-      await this.kept.put(id, [{ ...piece, bytes: Buffer.from(piece.base64, 'base64') }])
-    const { artifacts, trouble = missing } = await this.kept.list(id)
+      await this.store.put(id, [{ ...piece, bytes: Buffer.from(piece.base64, 'base64') }])
+    const { artifacts, trouble = missing } = await this.store.list(id)
     return { artifacts, trouble }
   }
 
@@ -126,9 +126,8 @@ export class Artifacts {
     return pieces
   }
 
-  /** The number of tasks whose artifacts are kept here. */
   countTasks(): Promise<number> {
-    return this.kept.countTasks()
+    return this.store.countTasks()
   }
 
   /** @returns why artifacts may be missing. */
@@ -142,23 +141,19 @@ export class Artifacts {
     return isAll ? undefined : `${nodeId} may have more artifacts, and sends them as soon as it can`
   }
 
-  private async send(to: PeerId, execution: ExecutionId, piece: Piece): Promise<void> {
-    await this.node.rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)
-  }
-
   /** Fencing: only the worker of the newest attempt changes the artifacts of a task. */
   private async receive(from: PeerId, { execution, ...piece }: Piece & { execution: string }): Promise<void> {
     const id = taskId(taskOf(execution))
     const { attempt } = this.node.submitter.find(id).task.record
     if (attempt?.peer !== from || executionIdOf({ ...attempt, taskId: id }) !== execution)
       throw new CodedError('task.unknown', { taskId: id })
-    await this.kept.put(id, [piece]).catch((thrown: unknown) => {
-      if (toCodedError(thrown).code === 'limit.exceeded') this.lost(from, execution, 'limit.exceeded')
+    await this.store.put(id, [piece]).catch((thrown: unknown) => {
+      if (toCodedError(thrown).code === 'limit.exceeded') this.recordLoss(from, execution, 'limit.exceeded')
       throw thrown
     })
   }
 
-  private lost(other: PeerId, execution: string, reason: string): void {
+  private recordLoss(other: PeerId, execution: string, reason: string): void {
     const node = this.node.orders.nameOf(other)
     this.events.record({
       kind: 'task',

@@ -26,11 +26,11 @@ export function pathFindings(facts: DoctorFacts): readonly Finding[] {
   return [
     ...captured.filter((one) => one !== undefined),
     ...longMessagesLost(pairs),
-    ...connections(
+    ...connectionFindings(
       facts,
       pairs.filter((pair, at) => isRunning(pair) && captured[at] === undefined),
     ),
-    ...pairs.flatMap((pair) => (isRunning(pair) ? [] : absence(facts, pair))),
+    ...pairs.flatMap((pair) => (isRunning(pair) ? [] : notRunningFindings(facts, pair))),
     ...pairs.flatMap((pair) => relay(facts, pair)),
   ]
 }
@@ -47,9 +47,8 @@ const trialsOf = ({ member }: MachinePair): readonly AddressTrialView[] => [
 /** One finding per interface, because all machines behind an interface share the cause. */
 function longMessagesLost(pairs: readonly MachinePair[]): readonly Finding[] {
   const lossy = pairs.filter((pair) => trialsOf(pair).some(isLossy))
-  const names = new Set(lossy.map((pair) => interfaceOf(pair)?.name ?? ''))
-  return [...names].flatMap((name) => {
-    const behind = lossy.filter((pair) => (interfaceOf(pair)?.name ?? '') === name)
+  const byInterface = Map.groupBy(lossy, (pair) => interfaceOf(pair)?.name ?? '')
+  return [...byInterface.values()].flatMap((behind) => {
     const [first] = behind
     const via = first && interfaceOf(first)
     if (first === undefined || via === undefined) return []
@@ -81,7 +80,7 @@ const blockedAmong = (trials: readonly AddressTrialView[]): readonly AddressTria
   trials.filter(({ isNear, isGuess, outcome }) => isNear && isGuess !== true && FAILED.has(outcome))
 
 /** Two machines in one network should reach each other there in both directions. */
-function connections(facts: DoctorFacts, pairs: readonly MachinePair[]): readonly Finding[] {
+function connectionFindings(facts: DoctorFacts, pairs: readonly MachinePair[]): readonly Finding[] {
   const blockedPairs = pairs.flatMap((pair): readonly BlockedPair[] => {
     // Without an answer from the peer, a laptop cannot know whether both are on the same network.
     if (mayBeOnOtherNetwork(facts, pair)) return []
@@ -96,7 +95,7 @@ function connections(facts: DoctorFacts, pairs: readonly MachinePair[]): readonl
   return [
     ...apart.map((one) => apartFinding(facts, one)),
     ...oneWay.flatMap(({ pair, there }) =>
-      there === undefined ? [] : [blocked(facts, pair, pair.self, barriersThere(pair), there)],
+      there === undefined ? [] : [blockedFinding(facts, pair, pair.self, barriersThere(pair), there)],
     ),
     ...blockedHere(facts, oneWay),
   ]
@@ -107,11 +106,12 @@ export const mayBeOnOtherNetwork = (
   facts: DoctorFacts,
   { view, member }: Pick<MachinePair, 'view' | 'member'>,
 ): boolean =>
-  (travels(facts) || view.isLaptop === true) &&
-  member.back === undefined &&
-  !member.isTooOld &&
-  !member.there.some(({ outcome }) => outcome === 'works') &&
+  (isThisMachineLaptop(facts) || view.isLaptop === true) &&
+  isUnresponsive(member) &&
   !blockedAmong(member.there).some(({ isTailscale }) => isTailscale)
+
+const isUnresponsive = ({ back, isTooOld, there }: MachinePair['member']): boolean =>
+  back === undefined && !isTooOld && !there.some(({ outcome }) => outcome === 'works')
 
 /** A pair with the first failed probe of a same-network address in each direction. */
 interface BlockedPair {
@@ -122,10 +122,7 @@ interface BlockedPair {
 
 /** Whether this node cannot reach the peer. If the peer is `alive`, other nodes still reach it. */
 const isCutOff = ({ view, member }: Pick<MachinePair, 'view' | 'member'>): boolean =>
-  view.link?.path === undefined &&
-  member.back === undefined &&
-  !member.isTooOld &&
-  !member.there.some(({ outcome }) => outcome === 'works')
+  view.link?.path === undefined && isUnresponsive(member)
 
 const barriersHere = ({ status, examined }: DoctorFacts): NetworkFilterSettings => ({
   node: status.nodeId,
@@ -169,10 +166,10 @@ function blockedHere(facts: DoctorFacts, oneWay: readonly BlockedPair[]): readon
   const [first] = kept
   if (first?.back === undefined) return []
   const from = joinWithAnd(kept.map(({ pair }) => pair.member.node))
-  return [blocked(facts, first.pair, from, barriersHere(facts), first.back)]
+  return [blockedFinding(facts, first.pair, from, barriersHere(facts), first.back)]
 }
 
-function blocked(
+function blockedFinding(
   facts: DoctorFacts,
   pair: MachinePair,
   from: string,
@@ -200,7 +197,7 @@ function consequenceOf(
 }
 
 /** A machine that is off is reported only if the user asks about that machine. */
-function absence(facts: DoctorFacts, pair: MachinePair): readonly Finding[] {
+function notRunningFindings(facts: DoctorFacts, pair: MachinePair): readonly Finding[] {
   const { about, status } = facts
   const { member, view } = pair
   const { node } = member
@@ -219,7 +216,7 @@ function absence(facts: DoctorFacts, pair: MachinePair): readonly Finding[] {
   if (refusing === undefined)
     return about === undefined ? [] : [finding(node, view.isAsleep ? 'wake.asleep' : 'node.silent', { node })]
   if (isExpected) return []
-  const mayBeElsewhere = refusing.isTailscale !== true && travels(facts)
+  const mayBeElsewhere = refusing.isTailscale !== true && isThisMachineLaptop(facts)
   return [finding(node, mayBeElsewhere ? 'node.refuses' : 'node.stopped', { node, address: refusing.host })]
 }
 
@@ -241,19 +238,20 @@ function unreachedInTailnet(facts: DoctorFacts, pair: MachinePair): Finding | un
   if (trial.outcome === 'refused')
     return finding(node, 'tailscale.not_listening', { node, address: addressOf(trial) })
   if (trial.outcome !== 'silent') return undefined
-  return blocked(facts, pair, pair.self, barriersThere(pair), trial)
+  return blockedFinding(facts, pair, pair.self, barriersThere(pair), trial)
 }
 
-const travels = ({ nodes }: DoctorFacts): boolean => nodes.some(({ self, isLaptop }) => self && isLaptop)
+export const isThisMachineLaptop = ({ nodes }: DoctorFacts): boolean =>
+  nodes.some(({ self, isLaptop }) => self && isLaptop)
 
 /** The Tailscale relay that carries the connection to a peer. */
 export const relayOf = ({ examined }: DoctorFacts, view: MachinePair['view']): string | undefined =>
   examined.machine.tailscale?.relayed.find(({ host }) => host === view.link?.remoteAddress)?.relay
 
-/** A laptop is often in networks that allow no direct path, and its owner cannot change those. */
+/** Reports a connection through a Tailscale relay. Laptops are exempt, because they often use foreign networks that allow no direct path. */
 function relay(facts: DoctorFacts, { self, member, view }: MachinePair): readonly Finding[] {
   const relay = relayOf(facts, view)
-  if (relay === undefined || view.isLaptop === true || travels(facts)) return []
+  if (relay === undefined || view.isLaptop === true || isThisMachineLaptop(facts)) return []
   const known = formatOpenPortCommand(facts.examined.firewall, TAILSCALE_PORT, 'udp')
   const command = known === undefined ? '' : `, here with ${known}`
   return [finding(self, 'tailscale.relayed', { node: self, other: member.node, relay, command })]

@@ -7,7 +7,6 @@ import { count, list, peerIdField, text } from '../../../node/control/index.ts'
 import { type AbsenceView, absenceSchema, evidenceSchema } from '../spec.ts'
 import { truncateFleetText } from './fleet-context.ts'
 
-/** Long enough for a reboot. */
 const REBOOT_MS = 600_000
 
 export const observedAbsenceSchema = absenceSchema
@@ -38,7 +37,7 @@ export function verdictOf(watch: ObservedAbsence): AbsenceView {
   const failures = [
     ...watch.troubles.map((one) => one.text),
     ...gapsOf(watch),
-    ...(phase === 'over' ? againstReturn(watch) : []),
+    ...(phase === 'over' ? returnFailures(watch) : []),
   ]
   return {
     node,
@@ -51,16 +50,9 @@ export function verdictOf(watch: ObservedAbsence): AbsenceView {
   }
 }
 
-/** An absence that was cut short, or that no machine has watched, proves nothing. */
-function gapsOf({
-  node,
-  observer,
-  phase,
-  forMs,
-  awayMs,
-  unwatchedMs,
-  leases,
-}: ObservedAbsence): readonly string[] {
+/** Lists why the test proves nothing: the observer was off, the machine came back early, or no lease was tried. */
+function gapsOf(watch: ObservedAbsence): readonly string[] {
+  const { node, observer, phase, forMs, awayMs, unwatchedMs, leases } = watch
   if (unwatchedMs > Math.min(forMs / 2, LIMITS.absenceUnwatchedMsMax))
     return [`the observer ${observer} was off for ${formatDuration(unwatchedMs)}`]
   if (phase === 'away') return []
@@ -70,7 +62,7 @@ function gapsOf({
   return leases.asked === 0 ? ['no trial lease was asked for'] : []
 }
 
-function againstReturn({ node, back, forMs }: ObservedAbsence): readonly string[] {
+function returnFailures({ node, back, forMs }: ObservedAbsence): readonly string[] {
   if (back === undefined)
     return [`${node} has not come back within ${formatDuration(returnMsMax({ forMs }))}`]
   return back.tookMs === undefined

@@ -60,7 +60,7 @@ export class OpenForward {
   async run(signal: AbortSignal): Promise<void> {
     const { request, scheduler } = this.init
     const { taskId, peer } = this.init.target()
-    const problem = peer === undefined ? 'task_not_running' : await this.introduce(peer).catch(unreachableOr)
+    const problem = peer === undefined ? 'task_not_running' : await this.registerAt(peer).catch(unreachableOr)
     const listener = await this.listen()
     this.localPort = listener.port
     const stop = (): void => this.end.resolve()
@@ -88,7 +88,7 @@ export class OpenForward {
     this.end.reject(error)
   }
 
-  /** The other node has forgotten the forward, because the connection to it has ended. */
+  /** Marks the forward as unregistered, because a peer drops its forwards when the connection ends. */
   disconnected(peer: PeerId): void {
     if (this.knownTo === peer) this.knownTo = undefined
   }
@@ -134,7 +134,7 @@ export class OpenForward {
   }
 
   /** Opens the forward at the other node. */
-  private async introduce(peer: PeerId): Promise<'nothing_listens' | undefined> {
+  private async registerAt(peer: PeerId): Promise<'nothing_listens' | undefined> {
     const { transport, rpc, request, isTooOld, nameOf } = this.init
     const refusal = this.refusal(peer, false)
     if (refusal !== undefined) throw refusal
@@ -169,12 +169,8 @@ export class OpenForward {
       return (await this.dialOnce()) ?? (await this.dialOnce()) ?? 'unreachable'
     } catch (thrown) {
       if (toCodedError(thrown).code === 'limit.exceeded') return 'too_many_connections'
-      try {
-        return unreachableOr(thrown)
-      } catch (refusal) {
-        this.fail(toCodedError(refusal))
-        return 'unreachable'
-      }
+      if (!isConnectionError(thrown)) this.fail(toCodedError(thrown))
+      return 'unreachable'
     }
   }
 
@@ -182,7 +178,7 @@ export class OpenForward {
   private async dialOnce(): Promise<Duplex | ForwardProblem | undefined> {
     const { peer } = this.init.target()
     if (peer === undefined) return 'task_not_running'
-    if (this.knownTo !== peer) await this.introduce(peer)
+    if (this.knownTo !== peer) await this.registerAt(peer)
     const signal = AbortSignal.any([this.ending.signal, AbortSignal.timeout(TIMEOUT_MS)])
     const stream = await this.init.streams.open(peer, signal).catch((cause: CodedError) => {
       throw cause.code === 'net.peer_unreachable'
@@ -226,8 +222,11 @@ export class OpenForward {
   }
 }
 
+const isConnectionError = (thrown: unknown): boolean =>
+  /^(net|operation|node)\./.test(toCodedError(thrown).code)
+
 /** Maps connection errors to `unreachable`, because the peer may be back later. @throws every other error */
 function unreachableOr(thrown: unknown): 'unreachable' {
-  if (/^(net|operation|node)\./.test(toCodedError(thrown).code)) return 'unreachable'
+  if (isConnectionError(thrown)) return 'unreachable'
   throw thrown
 }

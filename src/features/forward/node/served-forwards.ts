@@ -92,8 +92,8 @@ export class ServedForwards {
   /** Closes a forward that is not allowed any more, and tells the other node why. */
   private check(key: string): void {
     const forward = this.open.get(key)
-    const refusal = forward && this.refusalOf(forward.peer, true)
     if (forward === undefined) return
+    const refusal = this.refusalOf(forward.peer, true)
     // Keeps the peer connected, because a forwarded connection may be idle for days.
     if (refusal === undefined) return void this.init.transport.want(forward.peer, KEEP_CONNECTED_MS)
     this.close(forward, refusal)
@@ -112,7 +112,7 @@ export class ServedForwards {
 
   private async serve(from: PeerId, stream: Duplex, id: string): Promise<void> {
     const forward = this.open.get(keyOf(from, id))
-    // This node may have started using the port itself. The peer then reopens the forward, and gets that error.
+    // This node may have started listening on the port itself. `unknown` makes the peer reopen the forward, which fails with `forward.node_port`.
     if (forward === undefined || this.refusalOfPort(forward.port) !== undefined)
       return refuseStream(stream, STREAM_STATUS.unknown)
     const { connections, port } = forward

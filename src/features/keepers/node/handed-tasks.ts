@@ -81,7 +81,7 @@ export class HandedTasks {
   ): Promise<unknown> | undefined {
     switch (call.route) {
       case CORE_CALLS.task.route:
-        return this.forward(call, args).then((view) => this.seen(id, view))
+        return this.forward(call, args).then((view) => this.toLocalView(id, view))
       case CORE_CALLS.wait.route:
         return this.wait(id, args[1] as AbortSignal)
       case CORE_CALLS.cancel.route:
@@ -114,12 +114,12 @@ export class HandedTasks {
     return handOvers.get(id) ?? handOvers.all().find(hasMember)
   }
 
-  /** A refused task is in the journal by now, and `forward` finds it there. */
+  /** Also works for a task that the keeper has refused, which is found in the local journal. */
   private forward(call: Call, args: unknown[]): Promise<TaskView> {
     return this.init.anywhere.forwarding.forward(call, args) as Promise<TaskView>
   }
 
-  private seen(id: TaskId, view: TaskView): TaskView {
+  private toLocalView(id: TaskId, view: TaskView): TaskView {
     const entry = this.findHandOver(id)
     return entry === undefined || view.source === 'note' ? view : toLocalTaskView(entry, view)
   }
@@ -127,7 +127,7 @@ export class HandedTasks {
   private async withResults(id: TaskId, view: TaskView, signal?: AbortSignal): Promise<TaskView> {
     const { handOvers, downloads } = this.init
     const keeper = view.source === undefined ? this.findHandOver(id)?.keeper.peer : undefined
-    if (keeper === undefined) return this.seen(id, view)
+    if (keeper === undefined) return this.toLocalView(id, view)
     await handOvers.sync(keeper)
     for (
       let entry = this.findHandOver(id);
@@ -137,21 +137,11 @@ export class HandedTasks {
       await this.pause(signal)
     await handOvers.sync(keeper)
     const entry = this.findHandOver(id)
-    const failed = entry?.folder?.home?.state === 'waiting' ? entry.folder.home : undefined
-    // An interim download is in the answer and not in the record.
-    const seen =
-      entry &&
-      toLocalTaskView(
-        {
-          ...entry,
-          folder: entry.folder && {
-            ...entry.folder,
-            downloaded: failed ? undefined : resultsFingerprint(id === entry.taskId ? view : entry.task),
-          },
-        },
-        view,
-      )
-    return seen ?? view
+    if (entry === undefined) return view
+    const hasFailed = entry.folder?.home?.state === 'waiting'
+    // The record does not show downloads from a task that still runs, so the fingerprint is taken from the keeper's answer.
+    const downloaded = hasFailed ? undefined : resultsFingerprint(id === entry.taskId ? view : entry.task)
+    return toLocalTaskView({ ...entry, folder: entry.folder && { ...entry.folder, downloaded } }, view)
   }
 
   /** Waits for the task, no matter how long its keeper is unreachable. */
@@ -193,7 +183,7 @@ export class HandedTasks {
           task: { ...now.task, state, endedUnixMs, error, node },
         }))
       }
-      return this.seen(id, view)
+      return this.toLocalView(id, view)
     } catch (thrown) {
       const isAway = /^(net\.|task\.(submitter_away|cancel_pending))/.test(toCodedError(thrown).code)
       const isPendingAtKeeper = !wasUnanswered && toCodedError(thrown).code === 'task.cancel_pending'
@@ -221,11 +211,11 @@ export class HandedTasks {
     const { host, downloads } = this.init
     const { keeper, folder } = entry
     const isThere = machineOf(host, keeper.peer).isThere
-    const repeated = await this.repeated(id, entry, onlyFailed)
+    const repeated = await this.fetchRetryRequest(id, entry, onlyFailed)
     // The new task starts with the results and checkpoints of the old one.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {
-      ...this.typedAs(repeated, id, folder?.path),
+      ...this.matchStoredRequest(repeated, id, folder?.path),
       after: undefined,
       deadlineUnixMs: undefined,
       awaitsStart: false,
@@ -237,7 +227,7 @@ export class HandedTasks {
   }
 
   /** The new task may run here, so its command must come from a locally stored request. The keeper only selects the request and the array members. */
-  private typedAs(repeated: RunRequest, taskId: TaskId, folder: string | undefined): RunRequest {
+  private matchStoredRequest(repeated: RunRequest, taskId: TaskId, folder: string | undefined): RunRequest {
     const { name, array, env } = repeated
     const index = /^\d+$/.test(env[INDEX] ?? '') ? { [INDEX]: env[INDEX] ?? '' } : {}
     const commandOf = ({ argv, cwd, env: own, secrets = {} }: RunRequest): unknown => [
@@ -259,7 +249,11 @@ export class HandedTasks {
   }
 
   /** Only the keeper knows how each array member ended. Without the keeper, only the whole task can be retried, from its original request. */
-  private async repeated(id: TaskId, entry: HandOverRecord, onlyFailed: boolean): Promise<RunRequest> {
+  private async fetchRetryRequest(
+    id: TaskId,
+    entry: HandOverRecord,
+    onlyFailed: boolean,
+  ): Promise<RunRequest> {
     const { keeper, task, state, request } = entry
     const asTyped = state === 'over' && id === entry.taskId ? request : undefined
     // In these cases the task was ended by this machine, not by the keeper.

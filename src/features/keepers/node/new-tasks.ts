@@ -46,6 +46,9 @@ type Dependency = NonNullable<RunRequest['after']>[number] & {
   readonly task: TaskView
 }
 
+const satisfiesDependency = (task: TaskView, anyEnd: Dependency['anyEnd']): boolean =>
+  task.state === 'completed' || (anyEnd === true && task.endedUnixMs !== undefined)
+
 interface NewTasksInit {
   readonly host: Host
   readonly anywhere: Pick<TaskLookupService, 'mesh'>
@@ -71,7 +74,7 @@ export class NewTasks {
   readonly refusals = new Map<TaskId, CodedError | undefined>()
 
   /** The start and end of the period in which tasks have waited for a keeper while another machine was reachable. */
-  private accompaniedAt = 0
+  private waitBeganAt = 0
   private consideredAt = Number.NEGATIVE_INFINITY
 
   constructor(init: NewTasksInit) {
@@ -168,8 +171,8 @@ export class NewTasks {
       const { holder } = await anywhere.mesh.locate(taskId)
       if (holder === undefined) throw new CodedError('task.unknown', { taskId })
       const { task } = holder
-      const hasSucceeded = task.state === 'completed' || (anyEnd && task.endedUnixMs !== undefined)
-      if (task.source === 'history' && !hasSucceeded) throw new CodedError('task.only_history', { taskId })
+      if (task.source === 'history' && !satisfiesDependency(task, anyEnd))
+        throw new CodedError('task.only_history', { taskId })
       return {
         taskId,
         anyEnd,
@@ -186,11 +189,10 @@ export class NewTasks {
   private keeperOf(before: readonly Dependency[]): PeerId | undefined {
     const { host, handOvers } = this.init
     const isDone = ({ task, anyEnd, taskId }: Dependency): boolean => {
-      const hasSucceeded = task.state === 'completed' || (anyEnd && task.endedUnixMs !== undefined)
       const isArriving =
         host.node.submitter.get(taskId)?.resultDownload.isExpected ??
         (handOvers.get(taskId)?.state ?? 'over') !== 'over'
-      return hasSucceeded && !isArriving
+      return satisfiesDependency(task, anyEnd) && !isArriving
     }
     const peers = [...new Set(before.filter((one) => !isDone(one)).map(({ peer }) => peer))]
     if (peers.length > 1)
@@ -211,7 +213,7 @@ export class NewTasks {
         .filter(Boolean)
         .map((name) => core.existing(name)) ?? []
     const isForOthers = on.every((name) => name !== identity.nodeId && registry.peerOf(name) !== undefined)
-    // `--fallback local` means this machine.
+    // A task with `--fallback local` stays here, because at a keeper it would fall back to the keeper instead.
     if (!this.sleeps || !isForOthers || request.fallback === 'local' || request.inside !== undefined)
       return undefined
     if (config.hasPrivateTasks) return 'the tasks of this machine are private'
@@ -219,7 +221,7 @@ export class NewTasks {
     if (blocker !== undefined) return blocker
     // A later `populi run --queue` has to find the tasks of its session here.
     if (session !== undefined) return 'a session stays on its machine without --keeper'
-    const { fits, startsHere, isAlone } = await this.prospects(request)
+    const { fits, startsHere, isAlone } = await this.previewPlacement(request)
     if (!fits) return undefined
     const isRelated = (entry: HandOverRecord): boolean =>
       entry.state !== 'over' && folder !== undefined && entry.folder?.path === folder.path
@@ -260,16 +262,16 @@ export class NewTasks {
     if (typeof next === 'object' && !(folder?.isSnapshot && host.node.features.lacks(next.peer, 'snapshots')))
       return { peer: next.peer, name: next.name }
     // Wait a while, because machines that come back together are discovered one at a time.
-    this.accompaniedAt =
-      host.scheduler.now() - this.consideredAt > RETURN_MS ? host.scheduler.now() : this.accompaniedAt
-    this.consideredAt = host.scheduler.now()
-    return this.consideredAt - this.accompaniedAt < RETURN_MS
+    const now = host.scheduler.now()
+    if (now - this.consideredAt > RETURN_MS) this.waitBeganAt = now
+    this.consideredAt = now
+    return this.consideredAt - this.waitBeganAt < RETURN_MS
       ? undefined
       : new CodedError('keeper.unfit', { node: keeper.name, why: 'it is out of reach' })
   }
 
   /** `fits`: another machine can run the task, now or later. False for a single task that would start here immediately. */
-  private async prospects(
+  private async previewPlacement(
     request: RunRequest,
   ): Promise<{ fits: boolean; startsHere: boolean; isAlone: boolean }> {
     const { control, identity } = this.init.host
@@ -321,14 +323,13 @@ export class NewTasks {
   }
 
   /** Whether the keeper will store the folder as a snapshot, and warnings about what the task will not see. */
-  private promiseOf(
+  private planFolder(
     { peer, name, record }: Machine,
     { folder, after }: RunRequest,
   ): { isSnapshot: boolean; warnings: string[] } {
     const { host, handOvers } = this.init
-    const open = handOvers
-      .all()
-      .filter((one) => one.state !== 'over' && folder && one.folder?.path === folder.path)
+    const unfinished = handOvers.all().filter(({ state }) => state !== 'over')
+    const open = unfinished.filter((one) => folder && one.folder?.path === folder.path)
     // Tasks from before an upgrade collect their results in the keeper's copy of the folder, so later tasks must use that copy too.
     const isSnapshot =
       knowsFeature(record, 'snapshots') &&
@@ -340,9 +341,7 @@ export class NewTasks {
         .filter((one) => !one.partOf && one.folder?.path === folder?.path),
       ...open.filter((one) => one.keeper.peer !== peer),
     ].at(0)?.taskId
-    const nested = handOvers
-      .all()
-      .find((one) => one.state !== 'over' && one.folder && folder && areNested(one.folder.path, folder.path))
+    const nested = unfinished.find((one) => one.folder && folder && areNested(one.folder.path, folder.path))
     const warnings = [
       after && nested
         ? `${name} keeps folders apart, so the new task will not see the results of task ${nested.taskId} from ${nested.folder?.path}; a populi.project.toml in the outer folder gives both the same one`
@@ -378,9 +377,9 @@ export class NewTasks {
     const scan = { ...request, names, tasksBefore, folderSeen, on: undefined, attached: false }
     const { sent, request: scanned } = (await host.hooks.one('folders')?.scan(scan)) ?? {}
     const { after } = scanned?.folderSeen ?? {}
-    const { isSnapshot, warnings } = this.promiseOf(keeper, request)
+    const { isSnapshot, warnings } = this.planFolder(keeper, request)
     warnings.push(...(sent?.warnings ?? []))
-    // The task would have found these results on its machine, and the keeper has those of its own tasks.
+    // Earlier results that are not uploaded are still requested if they were made on the `--on` machine, or on the keeper, which has them.
     const isNeeded = ({ madeOn = [] }: { madeOn?: readonly string[] | undefined }): boolean =>
       madeOn.includes(name) || (on !== undefined && madeOn.includes(host.core.existing(on)))
     const inside = (path: string): string =>

@@ -3,19 +3,16 @@ import { LIMITS, unixMs } from '../../../base/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { renderTable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
-import type { HubContents } from '../node/hub-files.ts'
-import { LEGACY_CALLS } from '../spec.ts'
+import { type HubItem, LEGACY_CALLS } from '../spec.ts'
 
-type Item = HubContents['items'][number]
-
-const NAMES: Readonly<Record<Item['kind'], string>> = {
+const NAMES: Readonly<Record<HubItem['kind'], string>> = {
   message: 'messages',
   lease: 'leases',
   token: 'used tokens',
   quarantine: 'quarantines',
 }
 
-/** Items in one request. Each needs a commit, and all of them must be answered well within `controlSilenceMsMax`. */
+/** The number of items per request. Each item needs a Raft commit, and the request must finish well within `controlSilenceMsMax`. */
 const BATCH_ITEMS_MAX = 50
 /** Half of the largest request, because the next item may be as large as all before it. */
 const BATCH_BYTES_MAX = LIMITS.controlRequestBytesMax / 2
@@ -51,8 +48,8 @@ export function addImportHub(cli: Cli, program: Command): void {
     .option('--source <name>', 'name of the hub, if there was more than one', 'hub')
 }
 
-function* batches(items: readonly Item[]): Generator<readonly Item[]> {
-  let batch: Item[] = []
+function* batches(items: readonly HubItem[]): Generator<readonly HubItem[]> {
+  let batch: HubItem[] = []
   let bytes = 0
   for (const item of items) {
     const size = Buffer.byteLength(toJson(item))

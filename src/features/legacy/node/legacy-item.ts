@@ -1,7 +1,7 @@
 /** Processes one envelope from a legacy orchestrator: leases its inbox row, runs the task, and delivers the result to the sender. */
 
 import { createHash } from 'node:crypto'
-import { CodedError, LIMITS, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
+import { CodedError, LIMITS, taskId, toCodedError } from '../../../base/index.ts'
 import { RESULT_TYPE, type RemoteTaskEnvelope, type RemoteTaskResult } from '../../../contract/index.ts'
 import { dedupeKeyOf, type ExecLease, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
 import {
@@ -31,7 +31,7 @@ export interface LegacyItemInit {
   readonly command: string
   readonly nodeId: string
   readonly mesh: LegacyMesh
-  readonly submitter: Pick<Submitter, 'submitWork' | 'find'>
+  readonly submitter: Pick<Submitter, 'submitWork' | 'get'>
   /** Signs the payload of a result. */
   readonly attest: (payload: string) => Promise<Pick<StoredMessage, 'payloadBlake3Hex' | 'workerSignature'>>
   readonly leaseTtlMs: number
@@ -111,7 +111,7 @@ export class LegacyItem {
   }
 
   private async execute(held: readonly Held[]): Promise<void> {
-    const endKeeping = this.keep(held)
+    const endKeeping = this.keepRenewing(held)
     try {
       const result = await this.result()
       if (result !== undefined) await this.retry(() => this.deliver(result))
@@ -138,7 +138,7 @@ export class LegacyItem {
     await this.unlessStopping(submission.ended)
     if (this.isUnwanted) return undefined
     const { state, error, outcome } = submission.task.record
-    const printed = await this.printed(submission)
+    const printed = await this.readOutput(submission)
     if (state === 'completed') return { ...about, success: true, result: printed.stdout, error: null }
     const why = error ?? outcome?.error ?? `exit ${outcome?.exitCode ?? '?'}`
     return { ...about, success: false, result: printed.stdout, error: `${why}\n${printed.stderr}`.trim() }
@@ -149,7 +149,8 @@ export class LegacyItem {
     const { submitter, command, nodeId } = this.init
     const digest = createHash('sha256').update(`${this.row.sender}\u001f${this.key}`).digest()
     const id = taskId(String(BigInt.asUintN(TASK_ID_BITS, digest.readBigUInt64BE()) || 1n))
-    const known = this.known(id)
+    // The task may exist already, from before a restart of this node or from an earlier message with the same key.
+    const known = submitter.get(id)
     if (known !== undefined) return known
     return submitter.submitWork({
       names: { taskId: id, idempotencyKey: digest.toString('hex', 0, 16) },
@@ -163,17 +164,7 @@ export class LegacyItem {
     })
   }
 
-  /** The task may exist already, from before a restart of this node or from an earlier message with the same key. */
-  private known(id: TaskId): Submission | undefined {
-    try {
-      return this.init.submitter.find(id)
-    } catch (thrown) {
-      if (toCodedError(thrown).code === 'task.unknown') return undefined
-      throw thrown
-    }
-  }
-
-  private async printed(submission: Submission): Promise<Record<'stdout' | 'stderr', string>> {
+  private async readOutput(submission: Submission): Promise<Record<'stdout' | 'stderr', string>> {
     const pieces: Record<'stdout' | 'stderr', Uint8Array[]> = { stdout: [], stderr: [] }
     const request = { follow: false, tail: { bytes: LIMITS.legacyResultBytesMax } }
     const log = await submission.output.open()
@@ -214,7 +205,7 @@ export class LegacyItem {
   }
 
   /** Renews the leases until the returned function is called. A lost lease ends the work. */
-  private keep(held: readonly Held[]): () => void {
+  private keepRenewing(held: readonly Held[]): () => void {
     const { mesh, scheduler, leaseTtlMs } = this.init
     let renewedAt = scheduler.now()
     const renew = async (): Promise<void> => {
@@ -250,7 +241,7 @@ export class LegacyItem {
   }
 }
 
-/** The authority could not answer, which says nothing about the lease. */
+/** A 5xx error means that the authority could not answer, not that the lease is lost. */
 const isTransient = (thrown: unknown): boolean => toCodedError(thrown).httpStatus >= 500
 
 /**

@@ -1,11 +1,15 @@
 /** One call of a tool: who makes it, and how it reaches the node. */
+
 import { CodedError, toCodedError } from '../../../base/index.ts'
 import { Cli, type CliIo } from '../../../cli/index.ts'
+import { optionName } from '../../../node/task-options/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
+import { withToolNames } from '../core/hints.ts'
+import { truncateAgentText } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
 
 export interface AgentCall {
-  /** Its current folder is `rights.root`, and its calls carry the name of the agent. */
+  /** A `Cli` whose working directory is `rights.root`, and whose control calls carry the name of the agent. */
   readonly cli: Cli
   readonly agent: string
   readonly rights: AgentRights
@@ -18,9 +22,9 @@ export interface AgentCall {
 }
 
 /** A copy of `cli` that has another current folder, and collects its messages instead of printing them. */
-export function createCapturingCli(cli: Cli, cwd: string, deps = cli.deps, notes: string[] = []): Cli {
+export function createCapturingCli(cli: Cli, cwd: string, deps = cli.deps, notices: string[] = []): Cli {
   const write = async (data: string | Uint8Array): Promise<void> => {
-    notes.push(`${data}`.replace(/^populi: /, '').trim())
+    notices.push(`${data}`.replace(/^populi: /, '').trim())
   }
   const sink = { value: { isTerminal: false, columns: undefined, write } }
   // Uses a prototype, because spreading would invoke the getters that read the process state.
@@ -65,4 +69,10 @@ export async function withCallTimeout<Result>(
   } finally {
     clearTimeout(timer)
   }
+}
+
+/** Replaces the commands and flags in a CLI message with tools and their arguments, and truncates the result. */
+export function formatForAgent({ taskOptions }: Pick<Cli, 'taskOptions'>, text: string): string {
+  const flags = taskOptions.filter(({ tool }) => tool !== undefined).map(optionName)
+  return truncateAgentText(withToolNames(text, ['files', ...flags]))
 }

@@ -13,12 +13,12 @@ import { type Cli, type CliDeps, type MeshOptions, resolveMeshOptions } from '..
 import { printable } from '../../../cli/render/index.ts'
 import { sanitizeAgentName } from '../../../node/control/index.ts'
 import { buildToolJsonSchema } from '../core/arguments.ts'
-import { withToolNames } from '../core/hints.ts'
 import { truncateAgentText } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
 import {
   type AgentCall,
   createCapturingCli,
+  formatForAgent,
   refuseOldNode,
   unlessAborted,
   withCallTimeout,
@@ -68,7 +68,7 @@ function serverOf({ deps: { version }, taskOptions }: Cli, rights: AgentRights, 
     const annotations = { readOnlyHint: readOnly, destructiveHint: !readOnly, openWorldHint: !readOnly }
     server.registerTool(
       name,
-      { description, annotations, inputSchema: listed(tool) },
+      { description, annotations, inputSchema: unvalidatedSchema(tool) },
       (given, { mcpReq }) => {
         // Since the protocol version of July 2026, a client names itself in each request instead of once.
         const envelope: Given = mcpReq.envelope ?? {}
@@ -80,8 +80,8 @@ function serverOf({ deps: { version }, taskOptions }: Cli, rights: AgentRights, 
   return server
 }
 
-/** The tool checks its arguments itself, so that its errors say what it accepts. */
-function listed({ input }: Tool): StandardSchemaWithJSON<Given> {
+/** Publishes the tool's schema without validation by the SDK, because the tool's own errors say which values are accepted. */
+function unvalidatedSchema({ input }: Tool): StandardSchemaWithJSON<Given> {
   const schema = () => buildToolJsonSchema(input)
   const validate = (value: unknown) => ({ value: value as Given })
   return {
@@ -141,8 +141,9 @@ class ToolCalls {
 }
 
 /** Adds the option that selects the mesh, without which the command in a hint would act on a different mesh. */
-function sentenceFor(error: CodedError, { dataDir, meshWords }: Cli): string {
-  const [message, hint] = [withToolNames(error.message), withToolNames(error.hint)]
+function sentenceFor(error: CodedError, cli: Cli): string {
+  const { dataDir, meshWords } = cli
+  const [message, hint] = [formatForAgent(cli, error.message), formatForAgent(cli, error.hint)]
   const needsMesh = dataDir !== '' && meshWords.length > 0 && /`populi (?!mcp)/.test(hint)
-  return `${truncateAgentText(message)}; ${truncateAgentText(hint)}${needsMesh ? ` (add \`${commandLine(meshWords)}\`)` : ''}.`
+  return `${message}; ${hint}${needsMesh ? ` (add \`${commandLine(meshWords)}\`)` : ''}.`
 }

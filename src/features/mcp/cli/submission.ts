@@ -17,10 +17,8 @@ import { formatUpload, formatUploadWarnings } from '../../../cli/render/index.ts
 import type { RunRequest } from '../../../node/control/index.ts'
 import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
 import { flag, number, shellLine, text, texts } from '../core/arguments.ts'
-import { withToolNames } from '../core/hints.ts'
-import { truncateAgentText } from '../core/results.ts'
 import { gpusOf, isAgentTask, isInside, resolveAllowedMachine, sessionOf } from '../core/rights.ts'
-import { type AgentCall, createCapturingCli } from './agent-call.ts'
+import { type AgentCall, createCapturingCli, formatForAgent } from './agent-call.ts'
 
 export const TASK_TOOL_ARGUMENTS = {
   command: shellLine.describe(
@@ -69,10 +67,10 @@ export async function submitAgentTask(
   const { sent } = task.folder ?? {}
   if (sent !== undefined)
     notes.push(formatUpload(sent, request.folder?.inside), ...formatUploadWarnings(sent, request))
-  return { id: task.taskId, notes: notes.map((notice) => truncateAgentText(withToolNames(notice))) }
+  return { id: task.taskId, notes: notes.map((notice) => formatForAgent(call.cli, notice)) }
 }
 
-/** Only for a node of version 0.3, which ignores `sessionGpus`. */
+/** Counts the GPUs of unfinished agent tasks. Needed only for a node of version 0.3, which ignores `sessionGpus`. */
 async function gpusOfAgents({ client }: Cli): Promise<number> {
   let sum = 0
   for (const { taskId, endedUnixMs, partOf } of await client.tasks()) {
@@ -98,10 +96,10 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
     ...request,
     name,
     on: resolveAllowedMachine(rights, request.on),
-    // The fallback would run the command on this machine.
+    // A local fallback is dropped, because it would bypass the list of allowed machines.
     fallback: rights.on !== undefined && fallback === 'local' ? undefined : fallback,
     demand: { ...request.demand, session: sessionOf(agent) },
-    folder: folder && confined(call, folder, options.projectVariables?.envFile ?? []),
+    folder: folder && restrictUpload(call, folder, options.projectVariables?.envFile ?? []),
     keeper: 'here',
   }
 }
@@ -157,14 +155,15 @@ function startFolder(call: AgentCall, folder: string | undefined): string {
  * Restricts the upload to the agent's folder. `--with` follows symlinks that it names, but not those that a pattern matches. Env files
  * are never uploaded, even if `--with` names them.
  */
-function confined(
+function restrictUpload(
   call: AgentCall,
   folder: NonNullable<RunRequest['folder']>,
   envFiles: readonly string[],
 ): RunRequest['folder'] {
   const { path, also, alsoIfThere = [], checkpoint = [], keep = [] } = folder
+  const namedPaths = [also, alsoIfThere, checkpoint].flat()
   resolveAllowedPath(call, path)
-  for (const named of [also, alsoIfThere, checkpoint].flat()) {
+  for (const named of namedPaths) {
     // These paths become lines of an ignore file, where a backslash or control character could select a different path.
     if (/[\\\p{Cc}]/u.test(named))
       throw new CodedError('input.invalid', { field: 'with', got: named, accepts: 'a path without escapes' })
@@ -175,9 +174,7 @@ function confined(
   // Each symlink that `--with` follows can expose an env file under another path.
   const ways = [
     '',
-    ...[also, alsoIfThere, checkpoint]
-      .flat()
-      .flatMap((named) => named.split('/').map((_, at, all) => all.slice(0, at + 1).join('/'))),
+    ...namedPaths.flatMap((named) => named.split('/').map((_, at, all) => all.slice(0, at + 1).join('/'))),
   ]
   const aliases = ways.flatMap((way) => {
     const root = realPath(join(path, way))
