@@ -263,7 +263,7 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
           file: 'src/task/offered-task.ts',
           find: "        this.effects.push({ type: 'end-execution' })\n",
           replace:
-            "        this.effects.push({ type: 'end-execution' })\n        if (cause === 'cancelled') return this.conclude({ ...STOPS[cause], quiet: true, outputBytes: 0 })\n",
+            "        this.effects.push({ type: 'end-execution' })\n        if (cause === 'cancelled') return this.conclude({ ...STOP_CAUSE_OUTCOMES[cause], quiet: true, outputBytes: 0 })\n",
         },
       ],
       scenarios: ['tasks'],

@@ -1,8 +1,7 @@
 /** Recognises folders whose programs decide by modification times whether a result is current (ADR 0099). */
 import { readFileSync } from 'node:fs'
-import { LIMITS, MiB } from '../../../../base/index.ts'
+import { LIMITS, MiB, tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, isFile } from '../../core/index.ts'
-import { tryRead } from '../disk.ts'
 
 /** The files of tools that rebuild only what is older than its sources. */
 const BUILD_FILE =
@@ -18,6 +17,6 @@ export function usesFileTimes(folder: string, entries: readonly Entry[], sinceUn
     entry.ctimeMs >= sinceUnixMs - LIMITS.folderFreshMs &&
     entry.size <= MiB &&
     ((entry.isExecutable && !entry.path.includes('.')) || SCRIPT.test(entry.path)) &&
-    TIME_COMPARISON.test(tryRead(() => readFileSync(`${folder}/${entry.path}`, 'latin1')) ?? '')
+    TIME_COMPARISON.test(tryOrUndefined(() => readFileSync(`${folder}/${entry.path}`, 'latin1')) ?? '')
   return entries.some(({ path }) => BUILD_FILE.test(path)) || entries.some(comparesTimes)
 }

@@ -1,6 +1,6 @@
 import { existsSync, lstatSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { CodedError, LIMITS, tryOrUndefined as tryRead } from '../../../../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   describePaths,
   type Entry,
@@ -104,7 +104,7 @@ export class Snapshots {
     const { store } = this
     const { task, folder, keep = [], also, alsoIfThere = [] } = request
     const id = hashedName(folder)
-    const last = tryRead(() => store.newest.find(id)) as Snapshot | undefined
+    const last = tryOrUndefined(() => store.newest.find(id)) as Snapshot | undefined
     const marker = join(store.newest.folderOf(id), 'stored')
     const scanned = encodeManifest(entries)
     const isSame = last !== undefined && Buffer.compare(last.manifest, scanned) === 0
@@ -114,7 +114,7 @@ export class Snapshots {
       result !== undefined &&
       isStillResult(
         result,
-        tryRead(() => statIfExists(`${folder}/${path}`)),
+        tryOrUndefined(() => statIfExists(`${folder}/${path}`)),
       )
     const gone = [...placed.keys()].filter((path) => !isResult(path))
     // An edit can conflict only with the results of earlier submissions, so it is dropped once none of them is open.
@@ -163,7 +163,7 @@ export class Snapshots {
     const here = `${folder}/${old?.path}`
     const continues = (place: string): boolean =>
       lstatSync(here).size > resultBytes && compareFileContents(place, here) === 'beginning_of_result'
-    return !!stored && tryRead(() => continues(stored)) === true
+    return !!stored && tryOrUndefined(() => continues(stored)) === true
   }
 
   /** Stores file contents, and updates the entries of fresh files to match what was read. @returns the files that are not stored. */
