@@ -8,7 +8,7 @@ import { OutputLines } from '../output-lines.ts'
 import { findCancelNode, formatRemoteTaskHint } from '../render/overview.ts'
 import { OVERVIEW_CALLS, type OverviewView } from '../spec.ts'
 import { KeyReader } from './keys.ts'
-import { renderTopScreen } from './picture.ts'
+import { clampScrollOffset, renderTopScreen, type Screen } from './picture.ts'
 import { readModels, readSchedules, readTasks } from './read-lists.ts'
 import { hasUnicode } from './spans.ts'
 import {
@@ -17,8 +17,8 @@ import {
   type Lists,
   type TaskText,
   type TopAction,
+  type TopScreenData,
   type TopState,
-  type TopView,
   taskOf,
 } from './state.ts'
 
@@ -89,7 +89,9 @@ export class LiveTop {
     for await (const piece of pieces) {
       for (const key of reader.read(piece)) {
         const pageRows = Math.max(1, this.cli.io.terminal.size.rows - 3)
-        const { state, action } = applyKeyPress(this.state, key, this.shownView(), pageRows)
+        const data = this.screenData()
+        const shown = clampScrollOffset(data, this.state, this.screen())
+        const { state, action } = applyKeyPress(shown, key, data.view, pageRows)
         this.state = state
         if (state.pane !== 'output') this.output?.abort()
         if (action !== undefined) this.does(action)
@@ -127,8 +129,15 @@ export class LiveTop {
     }
   }
 
-  private shownView(): TopView {
-    return { ...this.view, ...this.lists }
+  private screenData(): TopScreenData {
+    const { view, lists, heardAt, problem, task } = this
+    return { view: { ...view, ...lists }, heardAt, now: this.cli.io.now(), problem, task }
+  }
+
+  private screen(): Screen {
+    const { io, display } = this.cli
+    const { columns, rows } = io.terminal.size
+    return { columns: columns || 80, rows: rows || 24, paint: display.paint, isUnicode: hasUnicode(io) }
   }
 
   /** Fetches the displayed list when the user has switched lists, or when it is stale. */
@@ -261,21 +270,7 @@ export class LiveTop {
   }
 
   private drawLines(): void {
-    const { io, display } = this.cli
-    const { columns, rows } = io.terminal.size
-    const what = {
-      view: this.shownView(),
-      heardAt: this.heardAt,
-      now: io.now(),
-      problem: this.problem,
-      task: this.task,
-    }
-    const lines = renderTopScreen(what, this.state, {
-      columns: columns || 80,
-      rows: rows || 24,
-      paint: display.paint,
-      isUnicode: hasUnicode(io),
-    })
+    const lines = renderTopScreen(this.screenData(), this.state, this.screen())
     const changed = lines.flatMap((line, at) =>
       line === this.drawn[at] ? [] : [`\u001b[${at + 1};1H\u001b[K${line}`],
     )

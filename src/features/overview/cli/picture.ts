@@ -41,13 +41,21 @@ export function renderTopSnapshot(what: TopScreenData, display: Display): readon
   ].map((line) => renderSpanLine(line, display))
 }
 
+export type Screen = Display & { readonly rows: number }
+
+/** The rows between the title and the footer. */
+const bodyHeight = ({ rows }: Screen): number => Math.max(1, rows - 2)
+
+/** Limits the scroll offset to the open pane's length, so that the next key scrolls from the position that the user sees. */
+export function clampScrollOffset(what: TopScreenData, state: TopState, screen: Screen): TopState {
+  if (state.scrolled === 0) return state
+  const hidden = Math.max(0, paneLines(what, state, screen).length - bodyHeight(screen))
+  return { ...state, scrolled: Math.min(state.scrolled, hidden) }
+}
+
 /** Renders the screen, with at most as many lines as the terminal has. */
-export function renderTopScreen(
-  what: TopScreenData,
-  state: TopState,
-  display: Display & { readonly rows: number },
-): readonly string[] {
-  const height = Math.max(1, display.rows - 2)
+export function renderTopScreen(what: TopScreenData, state: TopState, display: Screen): readonly string[] {
+  const height = bodyHeight(display)
   const body =
     state.pane === 'mesh' ? meshBody(what, state, display, height) : paneBody(what, state, display, height)
   const lines = [title(what), ...body, ...Array.from({ length: height - body.length }, (): Line => [])]

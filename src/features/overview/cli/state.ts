@@ -168,7 +168,7 @@ function move(state: TopState, steps: number, view: TopView): TopState {
   return { ...state, place, selected: keys[place] }
 }
 
-/** No pane has this many lines. Rendering clamps the position to the last line. */
+/** More lines than any pane has. `clampScrollOffset` reduces the offset to the pane's real length. */
 const SCROLLED_MAX = 100_000
 
 function type(state: TopState, key: Key): TopState {

@@ -64,6 +64,15 @@ test('keys: a task of this node and one of another are stopped, a machine is dra
   expect(out.indexOf(CLOSED)).toBeGreaterThan(out.indexOf(OPENED))
 })
 
+test('after End, one press of the up arrow scrolls a long pane back by one line', async () => {
+  const { live } = terminal()
+  const small = { ...live.terminal, size: { columns: 80, rows: 6 } }
+  const { out } = await cli(['top'], { ...live, terminal: small, stdin: ['?', '\u001b[F', '\u001b[A'] })
+  const titleAtRow = (row: number): number => out.search(new RegExp(`\\[${row};1H[^;]*WHAT YOU SEE`))
+  expect(titleAtRow(2)).toBeGreaterThan(0)
+  expect(titleAtRow(3)).toBeGreaterThan(titleAtRow(2))
+})
+
 test('the keyboard is gone, or a signal comes: the terminal is restored', async () => {
   const gone = terminal()
   expect((await cli(['top'], { ...gone.live, stdin: [] })).out).toContain(CLOSED)
