@@ -10,15 +10,8 @@ import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 
 /** The network starts without listeners; they are opened later (see `listening.ts`). */
-export function createNetwork({
-  config,
-  clock,
-  random,
-  logger,
-  identity,
-  registry,
-  isolation,
-}: OpenedNode): MeshNetwork {
+export function createNetwork(opened: OpenedNode): MeshNetwork {
+  const { config, clock, random, logger, identity, registry, isolation } = opened
   return new MeshNetwork({
     privateKeySeed: identity.key.exportSeed(),
     scopeId: identity.scopeId,

@@ -35,17 +35,14 @@ interface Program {
   readonly logger: Logger | undefined
 }
 
-interface RunningNode {
+/** A running node, with the parts that only a program in the same process can use. */
+export interface EmbeddableNode {
   readonly control: Pick<Control, 'as'>
   /** The status at the moment when everything was running. */
   readonly ready: StatusView
   /** Resolves after `stop`; rejects with the `CodedError` if the node stopped on a fatal error. */
   readonly stopped: Promise<void>
   stop(): Promise<void>
-}
-
-/** A running node, with the parts that only a program in the same process can use. */
-export interface EmbeddableNode extends RunningNode {
   readonly node: MeshNode
   readonly functions: FunctionRegistry
   readonly config: NodeConfig

@@ -1,9 +1,9 @@
 /** Warns about patterns from other cron dialects that are valid here but have a different meaning. */
 
-const WEEKDAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat']
+export const WEEKDAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat']
 const FIELDS = ['second', 'minute', 'hour', 'day', 'month', 'weekday']
 
-const isFree = (field: string): boolean => field === '*' || field === '?'
+export const isWildcardField = (field: string): boolean => field === '*' || field === '?'
 
 /** Explains how the pattern is interpreted, if its author may have meant something else. @param isValid whether a string is a valid cron pattern. */
 export function dialectWarning(cron: string, isValid: (cron: string) => boolean): string | undefined {
@@ -20,7 +20,7 @@ function withYear(fields: readonly string[], isValid: (cron: string) => boolean)
   const [minute = '', hour = '', day = '', month = '', weekday = '', year] = fields
   const isAws = day === '?' || weekday === '?'
   // A pattern with only wildcards after its first field is the usual way to write "every N seconds", so its last field is not a year.
-  const countsSeconds = !isAws && minute.startsWith('*') && fields.slice(1).every(isFree)
+  const countsSeconds = !isAws && minute.startsWith('*') && fields.slice(1).every(isWildcardField)
   if (year !== '*' || countsSeconds) return undefined
   const meant = [minute, hour, day, month, isAws ? byName(weekday, 1) : weekday]
     .join(' ')
@@ -44,7 +44,8 @@ function otherMeaning(fields: readonly string[]): string | undefined {
   const [day = '', month, weekday = ''] = fields.slice(-3)
   if (month === '?' || fields.slice(0, -3).includes('?'))
     return '? means every value here, and not the time of the start, so write * or a number'
-  const isEither = fields.length === 6 && !isFree(day) && !isFree(weekday) && !weekday.startsWith('+')
+  const isEither =
+    fields.length === 6 && !isWildcardField(day) && !isWildcardField(weekday) && !weekday.startsWith('+')
   return isEither
     ? `either the day or the weekday is enough here, and Spring needs both; for that, write +${weekday}`
     : undefined

@@ -6,16 +6,16 @@
  * - A time that is repeated is due the first time.
  * - A pattern for all hours of the day follows real time, so it has neither a gap nor a double run.
  */
+
 import { Cron, CronPattern } from 'croner'
 import { LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
 import { findClosestWord, mapKind, parseValueOrThrow, Refused, wordKind } from '../../base/values/index.ts'
-import { dialectWarning } from './dialects.ts'
+import { dialectWarning, isWildcardField, WEEKDAYS } from './dialects.ts'
 
 const SECOND_MS = 1000
 /** No zone changes its clocks twice within two days. */
 const DAY_MS = 86_400_000
 const NEVER = Number.POSITIVE_INFINITY
-const WEEKDAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat']
 const SYNTAX = { mode: '5-or-6-parts', sloppyRanges: true } as const
 
 export const CRON = wordKind(
@@ -72,8 +72,8 @@ export const STRICT_ZONE = mapKind(ZONE, (zone) => {
 export function applyCrontabDayRule(cron: string): string {
   const fields = cron.split(' ')
   const [day = '*', , weekday = '*'] = fields.slice(-3)
-  const isFree = (field: string): boolean => field === '*' || field === '?'
-  if (fields.length < 5 || isFree(day) || isFree(weekday) || weekday.startsWith('+')) return cron
+  if (fields.length < 5 || isWildcardField(day) || isWildcardField(weekday) || weekday.startsWith('+'))
+    return cron
   return day.startsWith('*') || weekday.startsWith('*') ? fields.with(-1, `+${weekday}`).join(' ') : cron
 }
 

@@ -246,9 +246,8 @@ function fittingGrace(chosenMs: number | undefined, leaseTtlMs: number): number 
   const maxMs = Math.floor(leaseTtlMs * STOP_GRACE_PART_MAX)
   if (chosenMs === undefined) return Math.min(DEFAULT_STOP_GRACE_MS, maxMs)
   if (chosenMs <= maxMs) return chosenMs
-  const setting: Setting<number | undefined> = SETTINGS.stopGraceMs
   throw new CodedError('config.invalid', {
-    key: setting.key,
+    key: SETTINGS.stopGraceMs.key,
     got: chosenMs,
     source: `lease.ttlMs is ${leaseTtlMs}`,
     accepts: `at most ${maxMs}, a quarter of lease.ttlMs, because a lease must leave time for renewals and for ending the work`,

@@ -3,22 +3,16 @@
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
-import {
-  parseNameValueLines,
-  pathNameKind,
-  pathVariable,
-  Refused,
-  setting,
-  type ValueKind,
-} from '../../base/values/index.ts'
+import { pathNameKind, pathVariable, Refused, setting, type ValueKind } from '../../base/values/index.ts'
+import { readTableEntries } from './value-kinds.ts'
 
 type Paths = Readonly<Record<string, string>>
 
 const pathsKind: ValueKind<Paths> = {
   accepts: `a table of up to ${LIMITS.pathsMax} names and full paths, such as \`photos = "/srv/photos"\`, or a text with a line \`NAME=path\` for each`,
   read: (given) => {
-    if (typeof given !== 'string' && (typeof given !== 'object' || Array.isArray(given))) return new Refused()
-    const entries = typeof given === 'string' ? parseNameValueLines(given) : Object.entries(given ?? {})
+    const entries = readTableEntries(given)
+    if (entries instanceof Refused) return entries
     if (entries.length > LIMITS.pathsMax) return new Refused(`the table has ${entries.length}`)
     const paths: Record<string, string> = {}
     for (const [key, path] of entries) {

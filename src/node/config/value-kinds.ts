@@ -3,7 +3,7 @@
 import { isIP } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
 import { z } from 'zod'
-import { isSecretVariable, LIMITS } from '../../base/index.ts'
+import { isSecretVariable, LIMITS, tryOrUndefined } from '../../base/index.ts'
 import {
   integerKind,
   isWildcard,
@@ -119,14 +119,20 @@ export const folderKind: ValueKind<string> = mapKind(
   (path) => (path === '.' || path.startsWith('/') ? path : new Refused()),
 )
 
+/** Reads a setting that is given either as a table or as text with `NAME=value` lines. */
+export function readTableEntries(given: unknown): readonly (readonly [string, unknown])[] | Refused {
+  if (typeof given === 'string') return parseNameValueLines(given)
+  return typeof given === 'object' && !Array.isArray(given) ? Object.entries(given ?? {}) : new Refused()
+}
+
 /** Variables for commands, with the same names and values as `--env`. */
 export const variablesKind: ValueKind<Readonly<Record<string, string>>> = {
   accepts:
     'a table of names and texts, such as `PATH = "/opt/cuda/bin:/usr/bin:/bin"`, or a text with a line `NAME=value` for each',
   isConfidential: true,
   read: (given) => {
-    if (typeof given !== 'string' && (typeof given !== 'object' || Array.isArray(given))) return new Refused()
-    const entries = typeof given === 'string' ? parseNameValueLines(given) : Object.entries(given ?? {})
+    const entries = readTableEntries(given)
+    if (entries instanceof Refused) return entries
     const variables = new Map<string, string>()
     for (const [name, value] of entries) {
       const text = variableText(name, value)
@@ -154,9 +160,5 @@ function variableText(name: string, value: unknown): string | Refused {
 }
 
 function isMultiaddr(candidate: string): boolean {
-  try {
-    return multiaddr(candidate).getComponents().length > 0
-  } catch {
-    return false
-  }
+  return tryOrUndefined(() => multiaddr(candidate).getComponents().length > 0) ?? false
 }

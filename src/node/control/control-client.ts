@@ -9,7 +9,15 @@ import { z } from 'zod'
 import { CodedError, countStreamedBytes, LIMITS, present, type TaskId } from '../../base/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { fromJson, toJson } from '../transport/json.ts'
-import { BYTES, buildCallClient, type Call, type Calls, type Client, type Report } from './call.ts'
+import {
+  BYTES,
+  buildCallClient,
+  type Call,
+  type Calls,
+  type Client,
+  isAboutTask,
+  type Report,
+} from './call.ts'
 import { buildAgentHeader, buildTaskHeader } from './calling-task.ts'
 import { controlSocketPath, findControlSocket, systemCode } from './control-socket.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
@@ -76,7 +84,7 @@ class Caller {
 
   async call(call: Call, args: unknown[]): Promise<unknown> {
     const [method = '', route = ''] = call.route.split(' ')
-    const input = call.input && args[route.includes(':id') ? 1 : 0]
+    const input = call.input && args[isAboutTask(call) ? 1 : 0]
     const signal = call.answer === 'value' ? undefined : (args.at(-1) as AbortSignal)
     const outgoing = {
       method,

@@ -12,12 +12,13 @@
  *
  * This works on Linux and macOS. Windows has named pipes instead of these sockets and is not supported yet.
  */
-import { realpathSync, type Stats } from 'node:fs'
+
+import { realpathSync } from 'node:fs'
 import { lstat, mkdir, readlink, rename, rm, symlink } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { CodedError, LIMITS } from '../../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined } from '../../base/index.ts'
 
 const SOCKET_NAME = 'control.sock'
 
@@ -89,35 +90,22 @@ export async function unlinkControlSocket(dataDir: string, path: string): Promis
 
 function namedPath(dataDir: string): string {
   const absolute = resolve(dataDir)
-  try {
-    return join(realpathSync(absolute), SOCKET_NAME)
-  } catch {
-    return join(absolute, SOCKET_NAME)
-  }
+  return join(tryOrUndefined(() => realpathSync(absolute)) ?? absolute, SOCKET_NAME)
 }
 
 function fits(path: string): boolean {
   return Buffer.byteLength(path) <= LIMITS.controlSocketPathBytesMax
 }
 
-async function linkTarget(path: string): Promise<string | undefined> {
-  try {
-    return await readlink(path)
-  } catch {
-    return undefined
-  }
-}
+const linkTarget = (path: string): Promise<string | undefined> => readlink(path).catch(() => undefined)
 
 /** @throws `absent`, where given, when there is no such folder; else CodedError `control.socket_unusable` */
 async function assertPrivate(folder: string, absent?: CodedError): Promise<void> {
   const refuse = (reason: string): CodedError =>
     new CodedError('control.socket_unusable', { path: join(folder, SOCKET_NAME), reason })
-  let found: Stats
-  try {
-    found = await lstat(folder)
-  } catch (cause) {
-    throw absent !== undefined && systemCode(cause) === 'ENOENT' ? absent : refuse(`${systemCode(cause)}`)
-  }
+  const found = await lstat(folder).catch((cause: unknown) => {
+    throw absent !== undefined && systemCode(cause) === 'ENOENT' ? absent : refuse(systemCode(cause))
+  })
   if (!found.isDirectory()) throw refuse(`${folder} is not a folder`)
   const user = process.getuid?.() ?? 0
   // Root may use every node of the machine.
@@ -126,12 +114,8 @@ async function assertPrivate(folder: string, absent?: CodedError): Promise<void>
 }
 
 async function removeStale(path: string, dataDir: string): Promise<void> {
-  let found: Stats
-  try {
-    found = await lstat(path)
-  } catch {
-    return
-  }
+  const found = await lstat(path).catch(() => undefined)
+  if (found === undefined) return
   if (!found.isSocket())
     throw new CodedError('control.socket_unusable', { path, reason: 'it is not a socket' })
   if (await isSocketListening(path)) throw new CodedError('store.in_use', { path: dataDir })

@@ -1,7 +1,14 @@
 /** Archives the data directory when a machine gets a new key, and so a new identity. The old data is kept beside the new directory. */
+
 import { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { CodedError, describeFileError, SystemClock, silentLogger } from '../../base/index.ts'
+import {
+  CodedError,
+  describeFileError,
+  isErrorWithCode,
+  SystemClock,
+  silentLogger,
+} from '../../base/index.ts'
 import { openStores } from '../../store/index.ts'
 import { loadIdentity } from '../identity/index.ts'
 import { loadRoster } from '../members/roster-store.ts'
@@ -96,7 +103,7 @@ export async function readStoppedNodeInfo(
       await stores.close()
     }
   } catch (thrown) {
-    if (thrown instanceof CodedError && thrown.code === 'store.absent') return undefined
+    if (isErrorWithCode(thrown, 'store.absent')) return undefined
     throw thrown
   }
 }

@@ -2,6 +2,7 @@
  * Checks that this account can use the data directory, before anything in it is opened. An unreadable file would look damaged, and a
  * database that two accounts have opened one after the other can become unusable for both.
  */
+
 import {
   accessSync,
   closeSync,
@@ -15,7 +16,8 @@ import {
   statSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { CodedError, commandLine } from '../../base/index.ts'
+import { CodedError, commandLine, tryOrUndefined } from '../../base/index.ts'
+import { systemCode } from '../control/index.ts'
 
 const { R_OK, W_OK, X_OK } = constants
 const READ = R_OK
@@ -137,7 +139,7 @@ function checkAccess(dataDir: string, path: string, access: number, account: Acc
   try {
     account.access(path, access)
   } catch (cause) {
-    const code = codeOf(cause)
+    const code = systemCode(cause)
     if (code === 'EROFS') throw new CodedError('store.read_only', { path }, { cause })
     if (code === 'EACCES' || code === 'EPERM') throw noAccess(dataDir, path, account, cause)
     if (code !== 'ENOENT') throw new CodedError('store.unreadable', { path, reason: code }, { cause })
@@ -169,30 +171,18 @@ function statOf(path: string): Stats | undefined {
   try {
     return statSync(path, { throwIfNoEntry: false })
   } catch (cause) {
-    throw new CodedError('store.unreadable', { path, reason: codeOf(cause) }, { cause })
+    throw new CodedError('store.unreadable', { path, reason: systemCode(cause) }, { cause })
   }
 }
 
 /** Returns no entries for an unreadable folder, whose permissions were already checked as an entry of its parent. */
 function entriesIn(path: string): readonly Dirent[] {
-  try {
-    return readdirSync(path, { withFileTypes: true })
-  } catch {
-    return []
-  }
+  return tryOrUndefined(() => readdirSync(path, { withFileTypes: true })) ?? []
 }
 
 /** @param prefix put before the uid if the account has no name on this machine; `sudo` expects `#`. */
 function nameOf(uid: number, prefix = 'user '): string {
-  let accounts = ''
-  try {
-    accounts = readFileSync('/etc/passwd', 'utf8')
-  } catch {
-    // Fall back to the numeric uid.
-  }
+  const accounts = tryOrUndefined(() => readFileSync('/etc/passwd', 'utf8')) ?? ''
   const fields = accounts.split('\n').map((line) => line.split(':'))
   return fields.find(([, , id]) => id === String(uid))?.[0] ?? `${prefix}${uid}`
 }
-
-const codeOf = (cause: unknown): string =>
-  cause instanceof Error && 'code' in cause ? String(cause.code) : String(cause)

@@ -2,10 +2,12 @@
  * Detects that the data directory of a running node was deleted, moved or replaced. Without this check the node would keep running and
  * hold its ports, but persist nothing that it acknowledges.
  */
+
 import { type Stats, statSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, LIMITS } from '../../base/index.ts'
+import { systemCode } from '../control/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { storePath } from './folder.ts'
 import { checkDataDirAccess } from './folder-access.ts'
@@ -58,5 +60,4 @@ export class FolderWatch {
   }
 }
 
-const isAbsent = (cause: unknown): boolean =>
-  cause instanceof Error && 'code' in cause && (cause.code === 'ENOENT' || cause.code === 'ENOTDIR')
+const isAbsent = (cause: unknown): boolean => ['ENOENT', 'ENOTDIR'].includes(systemCode(cause))

@@ -6,7 +6,7 @@
 
 import { join, resolve } from 'node:path'
 import { encodeProposal, type RosterEntry } from '../../authority/index.ts'
-import { CodedError, logIndex, SystemClock, term, type UnixMs } from '../../base/index.ts'
+import { CodedError, isErrorWithCode, logIndex, SystemClock, term, type UnixMs } from '../../base/index.ts'
 import { Refused, type Setting, type SettingsOwner } from '../../base/values/index.ts'
 import { bootstrapLog } from '../../raft/index.ts'
 import { type MetaStore, type NodeStores, openStores, removeStores } from '../../store/index.ts'
@@ -214,8 +214,7 @@ async function refuseUsedStores(path: string): Promise<void> {
       await stores.close()
     }
   } catch (thrown) {
-    if (thrown instanceof CodedError && (thrown.code === 'store.absent' || thrown.code === 'store.corrupt'))
-      return
+    if (isErrorWithCode(thrown, 'store.absent', 'store.corrupt')) return
     throw thrown
   }
   if (entries <= FOUNDATION_ENTRIES) return

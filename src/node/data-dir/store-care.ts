@@ -1,6 +1,7 @@
 /** Checks the store of a stopped node, and rebuilds it when it is damaged. */
+
 import { resolve } from 'node:path'
-import { CodedError, type ErrorCode, type PeerId, SystemClock } from '../../base/index.ts'
+import { CodedError, isErrorWithCode, type PeerId, SystemClock } from '../../base/index.ts'
 import { hasQuorum } from '../../raft/index.ts'
 import {
   checkStores,
@@ -28,7 +29,7 @@ export async function isStoreInUse(dataDir: string): Promise<boolean> {
     await requireDatabaseUnlocked(storePath(resolve(dataDir)))
     return false
   } catch (thrown) {
-    if (thrown instanceof CodedError && thrown.code === 'store.in_use') return true
+    if (isErrorWithCode(thrown, 'store.in_use')) return true
     throw thrown
   }
 }
@@ -64,13 +65,11 @@ async function opens(path: string): Promise<boolean> {
   return stores !== undefined
 }
 
-const DAMAGES: ReadonlySet<ErrorCode> = new Set(['store.corrupt', 'store.lost_batches', 'store.absent'])
-
 async function unlessDamaged<Result>(read: () => Promise<Result>): Promise<Result | undefined> {
   try {
     return await read()
   } catch (thrown) {
-    if (thrown instanceof CodedError && DAMAGES.has(thrown.code)) return undefined
+    if (isErrorWithCode(thrown, 'store.corrupt', 'store.lost_batches', 'store.absent')) return undefined
     throw thrown
   }
 }

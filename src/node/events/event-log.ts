@@ -16,7 +16,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Clock, type EventKind, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
+import { type Clock, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import { LineRing } from '../../store/index.ts'
 import {
   type EventNotice,
@@ -226,9 +226,8 @@ function newest(ring: EventRing, query: EventQuery): NodeEvent[] {
 }
 
 function fits(event: NodeEvent, { kinds, node, sinceUnixMs }: EventQuery): boolean {
-  const isOfKind = (kind: EventKind): boolean => kinds.length === 0 || kinds.includes(kind)
   return (
-    isOfKind(event.kind) &&
+    (kinds.length === 0 || kinds.includes(event.kind)) &&
     (node === undefined || event.node === node) &&
     (sinceUnixMs === undefined || event.atUnixMs >= sinceUnixMs)
   )

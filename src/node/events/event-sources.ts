@@ -26,31 +26,21 @@ import {
 } from '../../task/index.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import { EventCounts } from './event-counts.ts'
-import type { EventSink } from './node-events.ts'
+import type { EventSink, NewEvent } from './node-events.ts'
 import { arrayIndexOf, causeOf, nameOfWork, taskFacts } from './task-facts.ts'
 
 type TypeOf<Kind> = { [Type in EventType]: KindOf<Type> extends Kind ? Type : never }[EventType]
 
 type LeaseEvent = Extract<AuthorityEvent, { type: 'lease-granted' | 'lease-revoked' | 'lease-ended' }>
-type LeaseEnd = Extract<AuthorityEvent, { type: 'lease-ended' }>['how']
+type LeaseOutcome = keyof EventCounts['leases']
 
-const LEASE_ENDS: Readonly<Record<LeaseEnd, TypeOf<'lease'>>> = {
+const LEASE_EVENT_TYPES: Readonly<Record<LeaseOutcome, TypeOf<'lease'>>> = {
+  granted: 'lease:granted',
+  revoked: 'lease:revoked',
   released: 'lease:released',
   expired: 'lease:expired',
   forced: 'lease:forced',
   unseen: 'lease:ended_unseen',
-}
-
-const TASK_STATES: Readonly<Record<TaskChange['state'], TypeOf<'task'>>> = {
-  queued: 'task:queued',
-  placing: 'task:placing',
-  leasing: 'task:leasing',
-  offered: 'task:offered',
-  running: 'task:running',
-  fallback: 'task:fallback',
-  completed: 'task:completed',
-  failed: 'task:failed',
-  cancelled: 'task:cancelled',
 }
 
 /** Maps task states to the run states of the legacy HTTP contract. Other task states leave the run state unchanged. */
@@ -148,8 +138,7 @@ export class EventSources {
   }
 
   /** @param voters the voters of the old log. @param silent unreachable machines that may still follow those voters. */
-  tookOver(peer: PeerId, about: TookOver): void {
-    const { voters, silent, waitMs } = about
+  tookOver(peer: PeerId, { voters, silent, waitMs }: TookOver): void {
     const detail = { voters: this.names(voters), silent: this.names(silent), waitMs }
     this.sink.record({ kind: 'authority', type: 'authority:taken_over', node: this.name(peer), detail })
   }
@@ -191,27 +180,16 @@ export class EventSources {
   }
 
   private leaseEvent(event: LeaseEvent): void {
-    this.counts.leases[countOf(event)] += 1
-    if (event.type === 'lease-granted' && !this.turnover.admits('granted')) return
-    const isRelease = event.type === 'lease-ended' && event.how === 'released'
-    if (isRelease && !this.turnover.admits('released')) return
+    const outcome = leaseOutcomeOf(event)
+    this.counts.leases[outcome] += 1
+    if ((outcome === 'granted' || outcome === 'released') && !this.turnover.admits(outcome)) return
     const { leaseId, scopeKey, holder, ttlMs, revocation, client } = event.lease
     this.sink.record({
       kind: 'lease',
-      type:
-        event.type === 'lease-ended'
-          ? LEASE_ENDS[event.how]
-          : event.type === 'lease-granted'
-            ? 'lease:granted'
-            : 'lease:revoked',
+      type: LEASE_EVENT_TYPES[outcome],
       node: (client?.nodeId as NodeId | undefined) ?? this.name(holder),
       reason: revocation?.reason,
-      detail: {
-        leaseId,
-        scopeKey,
-        ttlMs,
-        by: revocation === undefined ? undefined : this.name(revocation.by),
-      },
+      detail: { leaseId, scopeKey, ttlMs, by: revocation && this.name(revocation.by) },
     })
   }
 
@@ -224,7 +202,7 @@ export class EventSources {
     const cancelMs = runState === undefined || runState === 'start' ? undefined : cancelLatencyMs(runs)
     this.sink.record({
       kind: 'task',
-      type: TASK_STATES[state],
+      type: `task:${state}` as const,
       node,
       reason,
       detail: { taskId, leaseId, detail, runState, cancelLatencyMs: cancelMs, ...taskFacts(record, change) },
@@ -276,7 +254,7 @@ export class EventSources {
     type: TypeOf<'task'>,
     { submitter, taskId, leaseId, work }: AttemptAt,
     reason?: string,
-    more: Readonly<Record<string, string | number | boolean | undefined>> = {},
+    more: NewEvent['detail'] = {},
   ): void {
     const detail = { taskId: String(taskId), leaseId, at: 'worker', causedBy: causeOf(work), ...more }
     this.sink.record({ kind: 'task', type, node: this.name(submitter), reason, detail })
@@ -291,7 +269,7 @@ export class EventSources {
   }
 }
 
-function countOf(event: LeaseEvent): keyof EventCounts['leases'] {
+function leaseOutcomeOf(event: LeaseEvent): LeaseOutcome {
   if (event.type === 'lease-ended') return event.how
   return event.type === 'lease-granted' ? 'granted' : 'revoked'
 }
@@ -299,18 +277,8 @@ function countOf(event: LeaseEvent): keyof EventCounts['leases'] {
 function memberType({ from, to }: MemberChanged): TypeOf<'member'> {
   if (to === undefined) return 'member:removed'
   if (from === undefined) return 'member:joined'
-  switch (to) {
-    case 'alive':
-      return from === 'alive' ? 'member:renewed' : 'member:alive'
-    case 'suspect':
-      return 'member:suspect'
-    case 'dead':
-      return 'member:dead'
-    case 'left':
-      return 'member:left'
-    case 'unseen':
-      return 'member:forgotten'
-  }
+  if (to === 'alive' && from === 'alive') return 'member:renewed'
+  return to === 'unseen' ? 'member:forgotten' : `member:${to}`
 }
 
 interface Turnover {

@@ -6,10 +6,12 @@
  * the request (nonce, peer id, name), so an older answer, or one for another peer, cannot be replayed. It is encrypted with a key derived
  * from the invite, because the roster's names and addresses are for invited peers only (promise P6) and anybody on a LAN can read HTTP.
  */
-import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
+
+import { hkdfSync, randomBytes } from 'node:crypto'
 import { z } from 'zod'
 import { bytesSchema, CodedError, decode, encode, LIMITS } from '../../base/index.ts'
 import type { EnrolAnswer, EnrolRequest } from '../../contract/index.ts'
+import { decryptAesGcm, encryptAesGcm, IV_BYTES } from './aes-gcm.ts'
 import {
   type Credential,
   type SignedCredential,
@@ -33,10 +35,6 @@ const content = z.object({
   roster: z.array(rosterPeerSchema).max(LIMITS.rosterMax),
 })
 const signedContent = z.object({ content: bytesSchema, signature: bytesSchema })
-
-const CIPHER = 'aes-256-gcm'
-const IV_BYTES = 12
-const TAG_BYTES = 16
 
 /**
  * Omits roster entries that are not currently valid, because the new machine would reject the whole answer. The first
@@ -147,23 +145,15 @@ function sealKey(derivedKey: Uint8Array, nonce: Uint8Array): Uint8Array {
 
 function seal(key: Uint8Array, associated: Uint8Array, plain: Uint8Array): Uint8Array {
   const iv = randomBytes(IV_BYTES)
-  const cipher = createCipheriv(CIPHER, key, iv).setAAD(associated)
-  const sealed = Buffer.concat([iv, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
-  return Uint8Array.from(sealed)
+  return Uint8Array.from(Buffer.concat([iv, encryptAesGcm(plain, key, { iv, associated })]))
 }
 
 function unseal(key: Uint8Array, associated: Uint8Array, sealed: Uint8Array): Uint8Array | undefined {
-  if (sealed.length < IV_BYTES + TAG_BYTES) return undefined
-  const tagStart = sealed.length - TAG_BYTES
-  const decipher = createDecipheriv(CIPHER, key, sealed.subarray(0, IV_BYTES), { authTagLength: TAG_BYTES })
-  decipher.setAAD(associated).setAuthTag(sealed.subarray(tagStart))
-  try {
-    return Uint8Array.from(
-      Buffer.concat([decipher.update(sealed.subarray(IV_BYTES, tagStart)), decipher.final()]),
-    )
-  } catch {
-    return undefined
-  }
+  const plain = decryptAesGcm(sealed.subarray(IV_BYTES), key, {
+    iv: sealed.subarray(0, IV_BYTES),
+    associated,
+  })
+  return plain && Uint8Array.from(plain)
 }
 
 const sameBytes = (left: Uint8Array, right: Uint8Array): boolean => Buffer.compare(left, right) === 0

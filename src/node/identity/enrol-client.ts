@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { isIP, type Socket } from 'node:net'
 import { z } from 'zod'
-import { CodedError, type ErrorDetails, LIMITS, SystemClock } from '../../base/index.ts'
+import { CodedError, type ErrorDetails, LIMITS, SystemClock, tryOrUndefined } from '../../base/index.ts'
 import { type EnrolAnswer, type EnrolRequest, errorBodySchema, ROUTES } from '../../contract/index.ts'
 import { connectThroughProxy, type Route as ProxyRoute, routesTo } from '../../net/proxy/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
@@ -67,7 +67,7 @@ export async function postToMesh<Asked extends z.ZodType, Answer extends z.ZodTy
     const sizes = { got: `${bytes.length} bytes`, max: `${answerBytesMax} bytes` }
     if (bytes.length > answerBytesMax)
       throw new CodedError('limit.exceeded', { what: 'the answer to the request to join', ...sizes })
-    const body = parseJson(bytes.toString())
+    const body: unknown = tryOrUndefined(() => JSON.parse(bytes.toString()))
     const answer = status >= 200 && status < 300 ? route.answer.safeParse(body) : undefined
     if (answer?.success === true) return answer.data
     const later = parseRetryAfterDetails(response, new SystemClock().wall())
@@ -109,14 +109,6 @@ async function send(
   call.on('error', () => undefined).end(body)
   const [response] = await once(call, 'response')
   return response
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
 }
 
 function refusalOf(body: unknown, details: ErrorDetails): CodedError | undefined {

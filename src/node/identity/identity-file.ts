@@ -3,6 +3,7 @@
  * missing, `init` or `join` was interrupted and the key files have never been used. It also holds the roster as of enrolment, which is
  * used for the first dials until the authority's copy replaces it.
  */
+
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { z } from 'zod'
@@ -11,6 +12,7 @@ import {
   CodedError,
   decode,
   encode,
+  isErrorWithCode,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -93,7 +95,7 @@ export async function refuseIfEnrolled(dataDir: string, nowUnixMs: number): Prom
   try {
     identity = await loadIdentity(dataDir, nowUnixMs)
   } catch (cause) {
-    if (cause instanceof CodedError && cause.code === 'store.absent') return
+    if (isErrorWithCode(cause, 'store.absent')) return
     throw cause
   }
   throw new CodedError('store.exists', { path: dataDir, scope: identity.scopeId, node: identity.nodeId })
@@ -124,7 +126,7 @@ function readBody(path: string, bytes: Uint8Array): z.output<typeof body> {
     if (Buffer.compare(sha256(outer.body), outer.sha256) !== 0) throw corrupt(path, 'the checksum is wrong')
     return decode(body, outer.body, 'identity')
   } catch (cause) {
-    if (cause instanceof CodedError && cause.code === 'wire.malformed') throw corrupt(path, cause.message)
+    if (isErrorWithCode(cause, 'wire.malformed')) throw corrupt(path, cause.message)
     throw cause
   }
 }

@@ -3,6 +3,7 @@
  * credentials, invites, and both sides of enrolment. It contacts no peer except the one that it enrols with, and uses
  * no database: `node/` stores what is replicated. States, failures and attacks: docs/decisions/0005-enrolment.md.
  */
+export { decryptAesGcm, encryptAesGcm, SINGLE_USE_KEY } from './aes-gcm.ts'
 export { systemBackOff, withBackOff } from './back-off.ts'
 export {
   type Credential,

@@ -219,9 +219,9 @@ function parseContent(format: Format, bytes: Uint8Array): Content {
 
 /** `http://10.0.0.2:9847` for any URL of that server. */
 function originOf(text: string): string {
-  const url = URL.canParse(text) ? new URL(text) : undefined
+  const url = URL.parse(text)
   const web = url?.protocol === 'http:' || url?.protocol === 'https:'
-  if (url === undefined || !web || url.origin.length > LIMITS.inviteUrlCharsMax) throw invalidUrl(text)
+  if (url === null || !web || url.origin.length > LIMITS.inviteUrlCharsMax) throw invalidUrl(text)
   return url.origin
 }
 

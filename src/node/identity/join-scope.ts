@@ -140,7 +140,7 @@ function mostHelpful(
   const failures = thrown.filter((failure) => failure instanceof CodedError)
   if (failures.length < thrown.length) return thrown.find((failure) => !(failure instanceof CodedError))
   return (
-    failures.find(isRefusal) ??
+    failures.find(isFinalRefusal) ??
     failures.find((failure) => failure.code !== 'enrol.unreachable') ??
     new CodedError('enrol.unreachable', {
       reason: failures.map((failure) => failure.details.reason ?? failure.message).join('; '),
@@ -157,4 +157,4 @@ function soonest(failures: readonly CodedError[]): ErrorDetails {
 }
 
 /** Exit code 4 in the error registry means a refusal, so retrying is pointless. */
-const isRefusal = (failure: CodedError): boolean => failure.exitCode === 4
+export const isFinalRefusal = (failure: CodedError): boolean => failure.exitCode === 4

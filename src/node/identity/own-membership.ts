@@ -1,4 +1,5 @@
 /** Reads which mesh a data directory belongs to. Does not open the store, because a starting node needs the store's lock. */
+
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -15,8 +16,7 @@ import { type FacadeTarget, listFacadeTargets, postEnrolRequest } from './enrol-
 import { createEnrolRequest } from './enrol-request.ts'
 import { type Identity, loadIdentity } from './identity-file.ts'
 import { type Invite, parseInvite } from './invite.ts'
-
-const EXIT_REFUSED = 4
+import { isFinalRefusal } from './join-scope.ts'
 
 export interface OwnMembership {
   readonly nodeId: NodeId
@@ -88,7 +88,7 @@ async function isExpelled(
     postEnrolRequest(target, request, others.signal).then(
       () => false,
       (thrown: unknown) => {
-        if (!(thrown instanceof CodedError) || thrown.exitCode !== EXIT_REFUSED) throw thrown
+        if (!(thrown instanceof CodedError) || !isFinalRefusal(thrown)) throw thrown
         return thrown.code === 'enrol.expelled'
       },
     )

@@ -2,11 +2,9 @@
  * Signs the results of tasks for legacy clients, which expect an Ed25519 signature over a bare digest.
  * Such a digest could belong to anything, so the key is derived from the node's key and is not that key itself.
  */
-import { createHmac, createPrivateKey, createPublicKey, type KeyObject, sign } from 'node:crypto'
 
-/** The DER prefix that precedes the raw bytes of an Ed25519 key (RFC 8410). */
-const PKCS8_HEAD = Buffer.from('302e020100300506032b657004220420', 'hex')
-const PUBLIC_KEY_BYTES = 32
+import { createHmac, type KeyObject, sign } from 'node:crypto'
+import { deriveKeyPair } from './signing-key.ts'
 
 export class ResultKey {
   /** 32 bytes. */
@@ -15,9 +13,9 @@ export class ResultKey {
 
   constructor(nodeSeed: Uint8Array) {
     const seed = createHmac('sha256', nodeSeed).update('populi-mesh/legacy-result/v1').digest()
-    this.#key = createPrivateKey({ key: Buffer.concat([PKCS8_HEAD, seed]), format: 'der', type: 'pkcs8' })
-    const spki = createPublicKey(this.#key).export({ format: 'der', type: 'spki' })
-    this.publicKey = Uint8Array.from(spki.subarray(-PUBLIC_KEY_BYTES))
+    const { privateKey, publicKey } = deriveKeyPair(seed)
+    this.#key = privateKey
+    this.publicKey = publicKey
   }
 
   sign(digest: Uint8Array): Uint8Array {

@@ -3,23 +3,14 @@
  * (X25519, RFC 7748; HKDF-SHA256; AES-256-GCM). The stream between the two nodes is already encrypted and
  * authenticated. This second layer keeps the key out of logs, traces and captured frames.
  */
-import {
-  createCipheriv,
-  createDecipheriv,
-  createPublicKey,
-  diffieHellman,
-  generateKeyPairSync,
-  hkdfSync,
-  type KeyObject,
-} from 'node:crypto'
-import { CodedError } from '../../base/index.ts'
+
+import { createPublicKey, diffieHellman, generateKeyPairSync, hkdfSync, type KeyObject } from 'node:crypto'
+import { CodedError, tryOrUndefined } from '../../base/index.ts'
+import { decryptAesGcm, encryptAesGcm, SINGLE_USE_KEY } from './aes-gcm.ts'
 import { SEED_BYTES, SigningKey } from './signing-key.ts'
 
 const SPKI_HEAD = Buffer.from('302a300506032b656e032100', 'hex')
 const RAW_KEY_BYTES = 32
-const TAG_BYTES = 16
-/** Each key encrypts one message, so the nonce may be fixed. */
-const IV = new Uint8Array(12)
 
 interface SealedRootKey {
   /** The sender's X25519 public key, 32 bytes. */
@@ -46,16 +37,10 @@ export class RootKeyRequest {
   open({ sender, box }: SealedRootKey, rootPublicKey: Uint8Array, from: string): SigningKey {
     const invalid = (): CodedError =>
       new CodedError('enrol.answer_invalid', { url: from, reason: 'it does not hold the root key' })
-    if (sender.length !== RAW_KEY_BYTES || box.length !== SEED_BYTES + TAG_BYTES) throw invalid()
-    let seed: Buffer
-    try {
-      const key = agree(this.#privateKey, sender, this.publicKey)
-      const decipher = createDecipheriv('aes-256-gcm', key, IV, { authTagLength: TAG_BYTES })
-      decipher.setAuthTag(box.subarray(SEED_BYTES))
-      seed = Buffer.concat([decipher.update(box.subarray(0, SEED_BYTES)), decipher.final()])
-    } catch {
-      throw invalid()
-    }
+    if (sender.length !== RAW_KEY_BYTES) throw invalid()
+    const key = tryOrUndefined(() => agree(this.#privateKey, sender, this.publicKey))
+    const seed = key && decryptAesGcm(box, key, SINGLE_USE_KEY)
+    if (seed === undefined || seed.length !== SEED_BYTES) throw invalid()
     const rootKey = SigningKey.fromSeed(seed)
     if (!Buffer.from(rootKey.publicKey).equals(rootPublicKey)) throw invalid()
     return rootKey
@@ -75,9 +60,7 @@ export function sealRootKey(rootKey: SigningKey, recipient: Uint8Array): SealedR
       { cause },
     )
   }
-  const cipher = createCipheriv('aes-256-gcm', key, IV)
-  const box = Buffer.concat([cipher.update(rootKey.exportSeed()), cipher.final(), cipher.getAuthTag()])
-  return { sender: rawOf(pair.publicKey), box: Uint8Array.from(box) }
+  return { sender: rawOf(pair.publicKey), box: encryptAesGcm(rootKey.exportSeed(), key, SINGLE_USE_KEY) }
 }
 
 function agree(privateKey: KeyObject, publicKey: Uint8Array, recipient: Uint8Array): Uint8Array {

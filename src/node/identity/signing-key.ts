@@ -4,6 +4,7 @@
  * Every signature covers a named purpose and the bytes. libp2p uses the peer key as well (Noise, gossip), and the texts
  * that it signs begin differently, so a signature that was made for one purpose is not valid for another.
  */
+
 import {
   createPrivateKey,
   createPublicKey,
@@ -14,7 +15,7 @@ import {
 } from 'node:crypto'
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import { peerIdFromPublicKey, peerIdFromString } from '@libp2p/peer-id'
-import { assert, type PeerId, peerId } from '../../base/index.ts'
+import { assert, type PeerId, peerId, tryOrUndefined } from '../../base/index.ts'
 
 export const SEED_BYTES = 32
 export const PUBLIC_KEY_BYTES = 32
@@ -24,6 +25,16 @@ type Purpose = 'credential' | 'enrol-request' | 'enrol-answer' | 'node-record' |
 /** The DER prefixes that precede the raw bytes of an Ed25519 key (RFC 8410): node:crypto does not accept raw keys. */
 const PKCS8_HEAD = Buffer.from('302e020100300506032b657004220420', 'hex')
 const SPKI_HEAD = Buffer.from('302a300506032b6570032100', 'hex')
+
+export function deriveKeyPair(seed: Uint8Array): { privateKey: KeyObject; publicKey: Uint8Array } {
+  const privateKey = createPrivateKey({
+    key: Buffer.concat([PKCS8_HEAD, seed]),
+    format: 'der',
+    type: 'pkcs8',
+  })
+  const spki = createPublicKey(privateKey).export({ format: 'der', type: 'spki' })
+  return { privateKey, publicKey: Uint8Array.from(spki.subarray(SPKI_HEAD.length)) }
+}
 
 /** A private key. The seed is in a private field, so that neither a log nor `JSON.stringify` shows it. */
 export class SigningKey {
@@ -35,9 +46,9 @@ export class SigningKey {
   private constructor(seed: Uint8Array) {
     assert(seed.length === SEED_BYTES, 'an Ed25519 seed has 32 bytes')
     this.#seed = Uint8Array.from(seed)
-    this.#key = createPrivateKey({ key: Buffer.concat([PKCS8_HEAD, seed]), format: 'der', type: 'pkcs8' })
-    const spki = createPublicKey(this.#key).export({ format: 'der', type: 'spki' })
-    this.publicKey = Uint8Array.from(spki.subarray(SPKI_HEAD.length))
+    const { privateKey, publicKey } = deriveKeyPair(seed)
+    this.#key = privateKey
+    this.publicKey = publicKey
   }
 
   static generate(): SigningKey {
@@ -77,11 +88,7 @@ export function peerIdOfPublicKey(publicKey: Uint8Array): PeerId {
 
 /** The public key inside a peer id; `undefined` when the text is not a valid one. */
 export function publicKeyOfPeerId(peer: PeerId): Uint8Array | undefined {
-  try {
-    return peerIdFromString(peer).publicKey?.raw
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => peerIdFromString(peer).publicKey?.raw)
 }
 
 function forPurpose(purpose: Purpose, message: Uint8Array): Uint8Array {

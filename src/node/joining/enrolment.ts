@@ -8,6 +8,7 @@ import { decodeRosterEntry, type RosterEntry } from '../../authority/index.ts'
 import {
   type Clock,
   CodedError,
+  isErrorWithCode,
   type Logger,
   type PeerId,
   type ProtocolFeature,
@@ -79,7 +80,7 @@ export class Enrolment {
     try {
       return await this.create(ttlMs, { role: role ?? 'admin', ...(forMs && { forMs }) })
     } catch (thrown) {
-      const isTooEarly = thrown instanceof CodedError && thrown.code === 'authority.feature_off'
+      const isTooEarly = isErrorWithCode(thrown, 'authority.feature_off')
       if (!isTooEarly || role !== undefined || forMs !== undefined) throw thrown
     }
     this.rootKey()

@@ -1,6 +1,7 @@
 /** Exchanges three words for an invite, on the joining machine (docs/decisions/0051-three-words.md). */
+
 import { randomBytes } from 'node:crypto'
-import { CodedError, LIMITS, SystemClock, silentLogger } from '../../base/index.ts'
+import { CodedError, isErrorWithCode, LIMITS, SystemClock, silentLogger } from '../../base/index.ts'
 import type { SettingsOwner } from '../../base/values/index.ts'
 import { ROUTES } from '../../contract/index.ts'
 import { browseMdnsService } from '../../mdns/index.ts'
@@ -13,14 +14,15 @@ import {
 } from '../../words/index.ts'
 import { type ConfigFlags, loadConfig } from '../config/index.ts'
 import {
+  decryptAesGcm,
   type FacadeTarget,
   listFacadeTargets,
   postToMesh,
   refuseIfEnrolled,
+  SINGLE_USE_KEY,
   systemBackOff,
   withBackOff,
 } from '../identity/index.ts'
-import { openInvite } from './sealed-invite.ts'
 import { ownAddresses, parseJoinAddress, SERVICE_TYPE } from './words-places.ts'
 
 const BOUNDS = {
@@ -58,11 +60,9 @@ export async function exchangeWordsForInvite(
       accepts: 'the address of the machine that shows the words, such as 192.168.1.5 or nas.lan:9847',
     })
   const failures: unknown[] = []
+  const { proxy } = loadConfig({ dataDir, env: process.env, flags, features })
   // One route at a time, because each exchange counts as a guess.
-  for (const target of listFacadeTargets(
-    url,
-    loadConfig({ dataDir, env: process.env, flags, features }).proxy,
-  )) {
+  for (const target of listFacadeTargets(url, proxy)) {
     try {
       return await inviteFrom(target, words, new AbortController().signal)
     } catch (thrown) {
@@ -95,7 +95,7 @@ async function inviteFrom(target: FacadeTarget, words: Words, signal: AbortSigna
     backOff,
     signal,
   )
-  const invite = openInvite(sealed, sealKey)
+  const invite = decryptAesGcm(sealed, sealKey, SINGLE_USE_KEY)?.toString()
   if (invite === undefined) throw new CodedError('enrol.words_wrong')
   return invite
 }
@@ -141,7 +141,7 @@ async function inviteFromNetwork(words: Words, addresses: readonly string[]): Pr
 /** Picks the most informative error: a refusal ranks above an unreachable machine. */
 const bestOf = (failures: readonly unknown[]): unknown =>
   unansweredBy(failures, 'on the networks of this machine') ??
-  failures.find((one) => one instanceof CodedError && one.code === 'enrol.words_void') ??
+  failures.find((one) => isErrorWithCode(one, 'enrol.words_void')) ??
   failures.find((one) => !isUnreachable(one))
 
 /** `undefined` when a machine did answer. */
@@ -152,5 +152,4 @@ function unansweredBy(failures: readonly unknown[], where: string): CodedError |
   return new CodedError('enrol.words_unanswered', { where, reason })
 }
 
-const isUnreachable = (thrown: unknown): thrown is CodedError =>
-  thrown instanceof CodedError && thrown.code === 'enrol.unreachable'
+const isUnreachable = (thrown: unknown): thrown is CodedError => isErrorWithCode(thrown, 'enrol.unreachable')

@@ -2,6 +2,7 @@
  * The inviting side of joining by three words (docs/decisions/0051-three-words.md). Only while the words are valid, the node answers
  * discovery queries and gives the invite to a machine that proves that it knows the words.
  */
+
 import { randomBytes, randomInt } from 'node:crypto'
 import type { AuthorityStateMachine } from '../../authority/index.ts'
 import {
@@ -20,11 +21,10 @@ import type { WordsHandler } from '../../http/index.ts'
 import type { answerMdnsQueries } from '../../mdns/index.ts'
 import { randomWords, SCALAR_BYTES, WordExchangeResponder } from '../../words/index.ts'
 import type { WordsRequest, WordsView } from '../control/views/words-view.ts'
-import { parseInvite } from '../identity/index.ts'
+import { encryptAesGcm, parseInvite, SINGLE_USE_KEY } from '../identity/index.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { ExpulsionDuties } from './expulsion-duties.ts'
-import { sealInvite } from './sealed-invite.ts'
 import { formatJoinAddresses, listMdnsEndpoints, SERVICE_TYPE } from './words-places.ts'
 
 /** The longest that the node keeps answering discovery queries after the words become invalid. */
@@ -90,7 +90,7 @@ export class ShownInvite implements WordsHandler {
     try {
       const key = words.confirm({ session, share, proof })
       logger.info({ remoteAddress }, 'a machine that knows the three words got the invite')
-      return { version: 1, sealed: sealInvite(invite, key) }
+      return { version: 1, sealed: encryptAesGcm(Buffer.from(invite), key, SINGLE_USE_KEY) }
     } catch (thrown) {
       logger.warn({ remoteAddress }, 'a machine tried wrong words')
       throw thrown

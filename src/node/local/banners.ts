@@ -21,8 +21,6 @@ interface MeshFacts {
   readonly orders: readonly Pick<OrderView, 'node' | 'givenUnixMs'>[]
 }
 
-type About = Pick<BannerView, 'node' | 'subject'>
-
 export function listProblemBanners(facts: MeshFacts): readonly BannerView[] {
   const { now, status, machines, orders } = facts
   const warnings = (status.warnings ?? []).map((fault) => {
@@ -43,7 +41,7 @@ export function listProblemBanners(facts: MeshFacts): readonly BannerView[] {
         ...linkBanners(machine, isTravelling || machine.isLaptop === true),
         ...(machine.orders.isFollowed || isNew(machine.nodeId)
           ? []
-          : [banner('order_unconfirmed', { node: machine.nodeId, subject: undefined })]),
+          : [banner('order_unconfirmed', machine.nodeId)]),
         ...clockBanners(machine),
         ...bootClockBanners(machine),
       ]),
@@ -53,9 +51,9 @@ export function listProblemBanners(facts: MeshFacts): readonly BannerView[] {
 const isThere = ({ self, status }: MeshMachineView): boolean =>
   self || status === 'alive' || status === 'suspect'
 
-function banner(code: Reason, about: About): BannerView {
+function banner(code: Reason, node: BannerView['node'], subject?: string): BannerView {
   const { sentence, hint } = REASONS[code]
-  return { code, ...about, fault: sentence, remedy: hint }
+  return { code, node, subject, fault: sentence, remedy: hint }
 }
 
 /** Names the unreachable voters if they prevent a majority; otherwise only reports that there is no leader. */
@@ -77,7 +75,7 @@ function gpuBanners({ nodeId: node, gpus, gpusWithheld }: MeshMachineView): read
   // A withheld GPU is missing from `gpus` when its driver does not respond.
   const unlisted = gpusWithheld.filter(({ uuid }) => !listed.has(uuid))
   return [...faulty, ...unlisted.map(({ reason }) => ({ name: undefined, reason }))].flatMap(
-    ({ name: subject, reason }) => (isReason(reason) ? [banner(reason, { node, subject })] : []),
+    ({ name: subject, reason }) => (isReason(reason) ? [banner(reason, node, subject)] : []),
   )
 }
 
@@ -109,11 +107,11 @@ function linkBanners({ nodeId: node, link }: MeshMachineView, travels: boolean):
   if (link === undefined) return []
   const { fault, path, downgradedFrom, losesLong } = link
   return [
-    ...(losesLong === true ? [banner('link_loses_long', { node, subject: undefined })] : []),
-    ...(fault === undefined ? [] : [banner('link_faulty', { node, subject: undefined })]),
+    ...(losesLong === true ? [banner('link_loses_long', node)] : []),
+    ...(fault === undefined ? [] : [banner('link_faulty', node)]),
     ...(downgradedFrom === undefined || path === undefined || travels
       ? []
-      : [banner('link_downgraded', { node, subject: `${path} instead of ${downgradedFrom}` })]),
+      : [banner('link_downgraded', node, `${path} instead of ${downgradedFrom}`)]),
   ]
 }
 

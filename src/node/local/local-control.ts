@@ -3,6 +3,7 @@
 import {
   type Clock,
   CodedError,
+  isErrorWithCode,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -19,7 +20,7 @@ import {
   updateLendSetting,
   type WholeConfig,
 } from '../config/index.ts'
-import type { Handlers } from '../control/call.ts'
+import type { Handlers, Report } from '../control/call.ts'
 import type { CORE_CALLS } from '../control/core-calls.ts'
 import type { EventNotice, EventQuery } from '../control/views/event-view.ts'
 import type { ExplanationView } from '../control/views/explanation-view.ts'
@@ -91,10 +92,17 @@ class TerminalWindows {
     if (!task.record.attached) this.leftOpen.add(task.taskId)
   }
 
-  /** Called when a task's reader has disconnected. @param reason the abort reason of the reader's signal. */
-  readerGone(submission: Submission, reason: unknown): void {
+  /** @param signal aborts when the task's reader disconnects. @returns a function that stops watching. */
+  watchReader(submission: Submission, signal: AbortSignal): () => void {
+    const onAbort = (): void => this.readerGone(submission, signal.reason)
+    if (signal.aborted) onAbort()
+    signal.addEventListener('abort', onAbort, { once: true })
+    return () => signal.removeEventListener('abort', onAbort)
+  }
+
+  private readerGone(submission: Submission, reason: unknown): void {
     const { record, taskId } = submission.task
-    const isRestart = reason instanceof CodedError && reason.code === 'node.stopping'
+    const isRestart = isErrorWithCode(reason, 'node.stopping')
     const isLeft = this.leftOpen.delete(taskId) || isRestart
     if (!record.attached && isLeft) submission.leave()
     else submission.abandon()
@@ -255,13 +263,12 @@ export class LocalControl implements CoreHandlers {
     const { status } = core
     const { voters, learners } = status.configuration
     const isMember = [...voters, ...learners].includes(status.self)
-    if (status.role === 'leader')
-      return authorityView(status, authority.machine.appliedIndex, autopilot.advice, this.nameOf)
-    if (isMember && status.leader === undefined)
-      return authorityView(status, authority.machine.appliedIndex, undefined, this.nameOf)
+    const localView = (advice?: string): AuthorityView =>
+      authorityView(status, authority.machine.appliedIndex, advice, this.nameOf)
+    if (status.role === 'leader') return localView(autopilot.advice)
+    if (isMember && status.leader === undefined) return localView()
     const view = await client.view(deadlineMs).catch(() => undefined)
-    if (isMember) return authorityView(status, authority.machine.appliedIndex, view?.advice, this.nameOf)
-    return remoteAuthorityView(view, this.nameOf)
+    return isMember ? localView(view?.advice) : remoteAuthorityView(view, this.nameOf)
   }
 
   private readonly nameOf = (peer: PeerId): NodeId | undefined => this.init.node.orders.nameOf(peer)
@@ -276,7 +283,7 @@ export class LocalControl implements CoreHandlers {
 
   async task(id: TaskId): Promise<TaskDetailView> {
     const { submitter, queue } = this.init.node
-    const { task, output, moved, pull } = submitter.find(taskId(id))
+    const { task, output, moved, pull } = this.submission(id)
     const view = taskDetailView(task.record, await output.open(), queue.surfaceOf(task.record))
     const { awayText, ...now } = countArrayMembers(task.taskId, submitter.unfinished())
     return {
@@ -290,7 +297,7 @@ export class LocalControl implements CoreHandlers {
 
   async cancel(id: TaskId, options: CancelOptions = {}): Promise<TaskView> {
     const { node, config, scheduler } = this.init
-    const submission = node.submitter.find(taskId(id))
+    const submission = this.submission(id)
     if (submission.isEnded) throw new CodedError('task.ended', { taskId: id })
     await cancelAndWait({ ...config, scheduler, tasks: node.submitter }, submission, options)
     return taskView(submission.task.record)
@@ -319,12 +326,7 @@ export class LocalControl implements CoreHandlers {
     return taskView(task.record)
   }
 
-  async logs(
-    id: TaskId,
-    request: LogRequest,
-    report: (event: LogEvent) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async logs(id: TaskId, request: LogRequest, report: Report<LogEvent>, signal: AbortSignal): Promise<void> {
     const submission = this.submission(id)
     const max = LIMITS.logReadersMax
     if (this.logReaders >= max)
@@ -389,11 +391,7 @@ export class LocalControl implements CoreHandlers {
     return { lends: remote.lends, because: remote.because }
   }
 
-  followEvents(
-    query: EventQuery,
-    report: (notice: EventNotice) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
+  followEvents(query: EventQuery, report: Report<EventNotice>, signal: AbortSignal): Promise<void> {
     return this.init.events.follow(this.aboutExisting(query), report, signal)
   }
 
@@ -443,11 +441,7 @@ export class LocalControl implements CoreHandlers {
     return gpusOfMesh(node.membership.members(), gpus.facts)
   }
 
-  async run(
-    request: RunRequest,
-    report: (event: RunEvent) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async run(request: RunRequest, report: Report<RunEvent>, signal: AbortSignal): Promise<void> {
     if (request.array !== undefined) return await this.runArray(request, report, signal)
     const submission = await this.admit(request, async (accepted, sent) => {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
@@ -458,19 +452,13 @@ export class LocalControl implements CoreHandlers {
         report(event.type === 'result' && submitter.isStopping ? { ...event, isNodeStopping: true } : event),
       )
     })
-    const cancel = (): void => this.windows.readerGone(submission, signal.reason)
-    if (signal.aborted) cancel()
-    signal.addEventListener('abort', cancel, { once: true })
+    const stopWatching = this.windows.watchReader(submission, signal)
     await submission.done
-    signal.removeEventListener('abort', cancel)
+    stopWatching()
   }
 
   /** Array members are detached tasks. They end with their array when its reader disconnects. */
-  private async runArray(
-    request: RunRequest,
-    report: (event: RunEvent) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
+  private async runArray(request: RunRequest, report: Report<RunEvent>, signal: AbortSignal): Promise<void> {
     const { submitter } = this.init.node
     const submission = await this.admit(request, async (accepted, sent) => {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
@@ -482,13 +470,11 @@ export class LocalControl implements CoreHandlers {
       report(
         event.type === 'output' ? event : { type: 'output', stream: 'stderr', chunk: gapText(event.bytes) },
       )
-    const cancel = (): void => this.windows.readerGone(submission, signal.reason)
-    if (signal.aborted) cancel()
-    signal.addEventListener('abort', cancel, { once: true })
+    const stopWatching = this.windows.watchReader(submission, signal)
     await submission.accepted
     await submitter.memberOutput.read(submission, { follow: true }, pass, signal)
     await submission.done
-    signal.removeEventListener('abort', cancel)
+    stopWatching()
     await report({ type: 'result', task: taskView(submission.task.record) })
   }
 

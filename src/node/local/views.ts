@@ -45,22 +45,18 @@ function partIn({ role, committedConfiguration: configuration, self }: RaftStatu
 
 /** The authority as its leader described it to a node outside the Raft group. `view` is `undefined` if no leader answered. */
 export function remoteAuthorityView(view: AuthorityViewBody | undefined, nameOf: NameOf): AuthorityView {
-  if (view === undefined) {
-    return {
-      role: 'none',
-      leader: undefined,
-      term: 0,
-      commitIndex: 0,
-      appliedIndex: 0,
-      voters: [],
-      learners: [],
-      advice: undefined,
-    }
-  }
-  const { leader, voters, learners, advice, term, commitIndex, appliedIndex } = view
+  const {
+    leader,
+    voters = [],
+    learners = [],
+    advice,
+    term = 0,
+    commitIndex = 0,
+    appliedIndex = 0,
+  } = view ?? {}
   return {
     role: 'none',
-    leader: named(leader, nameOf),
+    leader: leader === undefined ? undefined : named(leader, nameOf),
     term,
     commitIndex,
     appliedIndex,
@@ -136,7 +132,6 @@ export function nodeView(
   },
 ): NodeView {
   const { peer, nodeId, self, status, incarnation, record, lastSeen } = member
-  const { leader, voters, learners } = mesh.authority
   const isThere = status === 'alive' || status === 'suspect'
   const clockAheadMs = mesh.clocks.aheadMs(peer)
   return {
@@ -146,7 +141,7 @@ export function nodeView(
     status,
     incarnation,
     lastSeenAgoMs: self ? 0 : lastSeen === undefined ? undefined : Math.max(0, mesh.now - lastSeen),
-    authority: partOf(nodeId, { leader, voters, learners }),
+    authority: partOf(nodeId, mesh.authority),
     ...lesserRole(mesh.registry.roleOf(peer)),
     fleetRole: record?.fleet_role ?? undefined,
     untilUnixMs: mesh.registry.endOf(peer),
@@ -227,10 +222,7 @@ function linkView(member: MemberView, link: LinkState | undefined, losesLong: bo
   return { path, remoteAddress, downgradedFrom, rttMs, rttVariationMs, fault, ...long }
 }
 
-function partOf(
-  node: NodeId,
-  { leader, voters, learners }: Pick<AuthorityView, 'leader' | 'voters' | 'learners'>,
-): NodeView['authority'] {
+function partOf(node: NodeId, { leader, voters, learners }: AuthorityView): NodeView['authority'] {
   if (node === leader) return 'leader'
   if (voters.includes(node)) return 'voter'
   return learners.includes(node) ? 'learner' : 'none'

@@ -49,13 +49,11 @@ export interface PeerRequest<Asked, Received, Given, Answer> {
 
 type AnyBody = z.ZodType | Body<never, unknown>
 /** Lets a sender pass `readonly` values and omit fields that have defaults. */
-type Sendable<Value> = Value extends Uint8Array
+type Sendable<Value> = Value extends Uint8Array | string | number
   ? Value
-  : Value extends string | number
-    ? Value
-    : Value extends object
-      ? { readonly [Key in keyof Value]: Sendable<Value[Key]> }
-      : Value
+  : Value extends object
+    ? { readonly [Key in keyof Value]: Sendable<Value[Key]> }
+    : Value
 type SentAs<Of> = Of extends z.ZodType
   ? Sendable<z.input<Of>>
   : Of extends Body<infer Sent, unknown>

@@ -107,9 +107,8 @@ export class Switches {
     const { config, settings } = this
     this.on = new Set(SWITCH_NAMES.filter((name) => this.causes(name).length === 0))
     config.isScored = this.isOn('scoring')
-    Object.assign(config.remote, settings.remote)
     const [switchedOffBecause] = this.commands('remote')
-    Object.assign(config.remote, { switchedOffBecause })
+    Object.assign(config.remote, settings.remote, { switchedOffBecause })
     if (switchedOffBecause !== undefined || !this.isOn('mesh'))
       Object.assign(config.remote, { remoteExecute: false, lends: false, because: this.causes('remote') })
   }

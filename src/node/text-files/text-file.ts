@@ -3,8 +3,9 @@
  * because a wrongly guessed character would make a label or a token that exists nowhere else. UTF-8 is read with and
  * without a byte-order mark, UTF-16 with one.
  */
+
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
-import { CodedError } from '../../base/index.ts'
+import { CodedError, tryOrUndefined } from '../../base/index.ts'
 
 const UTF_16_MARKS = [
   ['utf-16le', 0xff, 0xfe],
@@ -66,11 +67,7 @@ function flawOf(bytes: Uint8Array, isMarked: boolean, text: string | undefined):
 
 /** The text without its byte-order mark; `undefined` when the bytes are not in this encoding. */
 function decoded(encoding: string, bytes: Uint8Array): string | undefined {
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes)
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => new TextDecoder(encoding, { fatal: true }).decode(bytes))
 }
 
 /** In UTF-8 a line feed is never a part of another character, so each line can be checked alone. */

@@ -16,7 +16,7 @@ const FRESH_MS = 60_000
 
 /** `elsewhere`: another machine sends the message. `failed` is counted once per attempt. */
 export const MESSAGE_OUTCOMES = ['sent', 'elsewhere', 'failed', 'dropped'] as const
-type MessageOutcome = (typeof MESSAGE_OUTCOMES)[number]
+export type MessageOutcome = (typeof MESSAGE_OUTCOMES)[number]
 
 export const notificationSchema = z.object({
   channel: z.string(),

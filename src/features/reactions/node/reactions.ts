@@ -27,7 +27,7 @@ import { RuleActionRunner } from './deeds.ts'
 import { deliver, type Message } from './deliver.ts'
 import { RuleJudge, type Verdict } from './judge.ts'
 import { OutcomeTally } from './memory.ts'
-import { MESSAGE_OUTCOMES, type Notification, Outbox } from './outbox.ts'
+import { MESSAGE_OUTCOMES, type MessageOutcome, type Notification, Outbox } from './outbox.ts'
 import { Relay, subscriptionsOf } from './relay.ts'
 import { type Channel, NO_RULES, type RuleSet } from './rule.ts'
 import { isFault, type RuleEvent } from './rule-event.ts'
@@ -240,7 +240,7 @@ export class Reactions {
 
   private readonly recordMessage = (
     { channel, message }: Notification,
-    outcome: (typeof MESSAGE_OUTCOMES)[number],
+    outcome: MessageOutcome,
     err?: CodedError,
   ): void => {
     const { audit, logger } = this.init

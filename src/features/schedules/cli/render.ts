@@ -2,6 +2,7 @@
 
 import { commandLine, LIMITS } from '../../../base/index.ts'
 import { formatDuration as duration } from '../../../base/values/index.ts'
+import type { Cli } from '../../../cli/index.ts'
 import {
   type Colour,
   type Column,
@@ -66,10 +67,16 @@ export function formatScheduleRunResult({
 const colourOf = ({ state }: ScheduleRunView): Colour =>
   state === 'missed' || state === 'waiting' ? 'yellow' : stateColour(state)
 
-export const formatUndeliveredChange = (name: string, node: string): string =>
-  printable(
-    `${node} is out of reach and has not heard of this change; if it is on, it runs ${name} as before`,
-  )
+/** @param node the unreachable machine that missed the change of the schedule `name`, if any. */
+export async function warnOfUndeliveredChange(
+  cli: Cli,
+  name: string,
+  node: string | undefined,
+): Promise<void> {
+  if (node === undefined || cli.json) return
+  const text = `${node} is out of reach and has not heard of this change; if it is on, it runs ${name} as before`
+  await cli.say(`populi: ${printable(text)}\n`)
+}
 
 /** When and where the schedule runs next, printed after a change. */
 export function formatNextRuns(schedule: ScheduleView): string {

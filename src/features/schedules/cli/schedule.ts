@@ -35,9 +35,9 @@ import { firstAbsolutePath } from './absolute-paths.ts'
 import {
   formatNextRuns,
   formatScheduleRunResult,
-  formatUndeliveredChange,
   renderSchedule,
   renderSchedules,
+  warnOfUndeliveredChange,
 } from './render.ts'
 import { addScheduleOptions, buildScheduleFromOptions, type ScheduleOptions } from './schedule-options.ts'
 
@@ -212,7 +212,7 @@ function addChanges(cli: Cli, group: Command): void {
     async (name) => {
       const { unheardBy } = await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'remove', name })
       await cli.answer({ name, removed: true, unheardBy }, () => `${printable(name)} was removed.\n`)
-      await sayUnheard(cli, name, unheardBy)
+      await warnOfUndeliveredChange(cli, name, unheardBy)
     },
   )
 }
@@ -244,13 +244,9 @@ async function ask(
   const schedule = present(view.schedules[0], 'the schedule in the answer')
   const { noLeaderSinceUnixMs, unheardBy } = view
   await cli.answer({ ...schedule, noLeaderSinceUnixMs, unheardBy }, render)
-  await sayUnheard(cli, schedule.name, unheardBy)
+  await warnOfUndeliveredChange(cli, schedule.name, unheardBy)
   await sayBlockers(cli, view)
   return schedule
-}
-
-async function sayUnheard(cli: Cli, name: string, node: string | undefined): Promise<void> {
-  if (node !== undefined && !cli.json) await cli.say(`populi: ${formatUndeliveredChange(name, node)}\n`)
 }
 
 async function sayBlockers(

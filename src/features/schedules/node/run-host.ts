@@ -47,7 +47,7 @@ export const HOST_RUN = peerRequest('schedules.run', {
   output: runAnswerSchema,
 })
 
-/** See `OwnSchedules`. */
+/** The part of `OwnSchedules` that knows which schedules are pinned here, and which due times have run. */
 interface Own {
   has(schedule: string): boolean
   hasRun(schedule: string, dueUnixMs: number): boolean

@@ -1,7 +1,7 @@
 /** Carries out `populi schedule` and `populi schedules`: changes go to the leader, and answers come from this node's copy of the state. */
 
 import type { ClientCommand, Schedule, ScheduleText, ScheduleVersion } from '../../../authority/index.ts'
-import { CodedError, type UnixMs } from '../../../base/index.ts'
+import { CodedError, isErrorWithCode, type UnixMs } from '../../../base/index.ts'
 import { findClosestWord, findMatchingName, parseValueOrThrow } from '../../../base/values/index.ts'
 import { policyOf } from '../../../node/index.ts'
 import {
@@ -9,6 +9,7 @@ import {
   findUsedOptions,
   optionName,
   requiredFeature,
+  type TaskOption,
 } from '../../../node/task-options/index.ts'
 import { SCHEDULE_NAME, type ScheduleInput, type ScheduleRequest, type SchedulesView } from '../spec.ts'
 import { CRON, STRICT_CRON, STRICT_ZONE, ZONE } from '../timetable.ts'
@@ -33,6 +34,8 @@ import { planScheduleChange, scheduleView, withComingTimes } from './schedule-vi
 /** The timeouts are longer than an election, and short enough for an interactive command. */
 const READ_TIMEOUT_MS = 2000
 const CHANGE_TIMEOUT_MS = 4000
+/** The protocol features that `schedule.put` can require. The command holds only one, so the last that applies is sent. */
+const LOG_FEATURES = ['secrets', 'images', 'gpu_kinds'] as const
 
 type Change = Exclude<ScheduleRequest, { does: 'list' | 'plan' }>
 type Draft = Extract<ScheduleRequest, { does: 'add' | 'plan' }>
@@ -136,7 +139,7 @@ export class ScheduleRequests {
       await authority.applied(await client.readIndex(READ_TIMEOUT_MS), READ_TIMEOUT_MS)
       this.isLeaderless = false
     } catch (thrown) {
-      if (!(thrown instanceof CodedError && thrown.code === 'authority.no_leader')) throw thrown
+      if (!isErrorWithCode(thrown, 'authority.no_leader')) throw thrown
       this.isLeaderless = true
     }
     return !this.isLeaderless
@@ -147,7 +150,7 @@ export class ScheduleRequests {
     const row = this.named(name)
     if (row !== undefined) return this.newest(row)
     const meant = findClosestWord(name, this.names())
-    throw new CodedError('schedule.unknown', { name, ...(meant === undefined ? {} : { meant }) })
+    throw new CodedError('schedule.unknown', { name, ...(meant !== undefined && { meant }) })
   }
 
   /** Without a leader, adds this machine's own runs, which the log lacks. */
@@ -255,15 +258,15 @@ export class ScheduleRequests {
     )
       return undefined
     if (present !== undefined && !request.replaces) throw new CodedError('schedule.exists', { name })
+    const used = this.usedOptions(settings)
+    const needs = LOG_FEATURES.findLast((feature) => used.some((option) => option.needs === feature))
     return {
       type: 'schedule.put',
       name,
       replaces: present?.number ?? 0,
       signed,
       ...(request.pauses && { pauses: true }),
-      ...(settings.secrets !== undefined && { needs: 'secrets' }),
-      ...(settings.demand?.resources?.image !== undefined && { needs: 'images' }),
-      ...((settings.demand?.resources?.gpu_kind ?? 'nvidia') !== 'nvidia' && { needs: 'gpu_kinds' }),
+      ...(needs && { needs }),
     }
   }
 
@@ -283,13 +286,17 @@ export class ScheduleRequests {
     return this.sign(name, { ...settings, env: { ...settings.env, ...env } })
   }
 
-  /** Any admin node can become the leader, and one on an older version would run the schedule without these options. */
+  private usedOptions(settings: ScheduleInput): readonly TaskOption[] {
+    return findUsedOptions(this.context.taskOptions ?? allTaskOptions([]), settings)
+  }
+
+  /** Refuses options that an admin's version lacks. Any admin can become the leader, and would then run the schedule without them. */
   private refuseUnknownOptions(given: ScheduleInput): void {
-    const { node, registry, taskOptions = allTaskOptions([]) } = this.context
+    const { node, registry } = this.context
     const admins = node.membership
       .members()
       .flatMap(({ peer }) => (registry.isAdmin(peer) && !node.orders.adminState(peer).isRetired ? peer : []))
-    for (const option of findUsedOptions(taskOptions, given)) {
+    for (const option of this.usedOptions(given)) {
       const feature = requiredFeature(option)
       if (feature !== undefined) node.features.refuseIfLacked(feature, admins, `--${optionName(option)}`)
     }

@@ -7,7 +7,7 @@ import { type Colour, type Paint, printable } from '../../../../cli/render/index
 import type { Client } from '../../../../node/control/index.ts'
 import { SCHEDULE_CALLS, type SchedulePlanView, type SchedulesView, type ScheduleView } from '../../spec.ts'
 import { cronWarning } from '../../timetable.ts'
-import { formatUndeliveredChange } from '../render.ts'
+import { warnOfUndeliveredChange } from '../render.ts'
 import type { WantedSchedule } from './read-mesh-file.ts'
 
 export interface ApplyOptions {
@@ -109,8 +109,7 @@ async function makeChanges(cli: Cli, changes: readonly Change[]): Promise<void> 
         hint: `${thrown.hint}; then repeat this command`,
       })
     })
-    if (unheardBy !== undefined && !cli.json)
-      await cli.say(`populi: ${formatUndeliveredChange(change.name, unheardBy)}\n`)
+    await warnOfUndeliveredChange(cli, change.name, unheardBy)
   }
 }
 
