@@ -158,9 +158,9 @@ function connect(
   parts: Pick<Host, 'node' | 'network' | 'listening' | 'readConfig'>,
 ): Pick<Host, 'search' | 'networks'> {
   const { node, network, listening } = parts
-  const { search, tell } = keepConnected(network, node, opened)
+  const { search, updatePeers } = keepConnected(network, node, opened)
   const apply = async (): Promise<void> => {
-    tell()
+    updatePeers()
     await listening.pollNow()
     node.membership.refreshRecord()
   }
@@ -194,7 +194,7 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     limitBlockers: delegation.blockers,
     random: random.fork(),
     taskIds: unpredictableTaskIds,
-    keepGeneration: (life) => saveGeneration(stores.meta, life),
+    keepGeneration: (generation) => saveGeneration(stores.meta, generation),
     recordSigner: recordSigner(identity.key),
     ownRecord: (runningTasks) => ownRecord(opened, adapters, runningTasks),
     keepRootKey: (rootKey) => storeOrDeleteRootKey(dataDir, rootKey),

@@ -44,8 +44,8 @@ const KEPT_MS = 30_000
 
 export class ListenerManager {
   private readonly init: ListeningInit
-  private readonly doors: {
-    readonly door: AddressListener
+  private readonly listeners: {
+    readonly listener: AddressListener
     readonly open: Set<string>
     readonly host: string
     readonly always: readonly string[]
@@ -69,15 +69,15 @@ export class ListenerManager {
    * @throws CodedError when listening fails for a reason other than a missing address.
    */
   async add(
-    door: AddressListener,
+    listener: AddressListener,
     { host, always = [] }: { host: string; always?: readonly string[] },
   ): Promise<void> {
-    const added = { door, open: new Set<string>(), host, always }
+    const added = { listener, open: new Set<string>(), host, always }
     this.observe()
     await this.follow(added)
     const [failure] = this.failures.values()
     if (failure !== undefined) throw failure
-    this.doors.push(added)
+    this.listeners.push(added)
   }
 
   /** Calls `watcher` with the addresses on which other nodes may connect, whenever these change. */
@@ -120,7 +120,7 @@ export class ListenerManager {
   private async poll(): Promise<void> {
     this.observe()
     this.failures.clear()
-    for (const door of this.doors) await this.follow(door)
+    for (const entry of this.listeners) await this.follow(entry)
   }
 
   private observe(): void {
@@ -138,20 +138,25 @@ export class ListenerManager {
         if (peerOn.includes(name) || peerOn.includes(address)) this.missedPolls.set(address, 0)
   }
 
-  private async follow({ door, open, host: own, always }: (typeof this.doors)[number]): Promise<void> {
-    const agreed = this.init.config.peerOn.length > 0 ? [...always, ...this.missedPolls.keys()] : [own]
-    const wanted = new Set(this.init.isolation?.isCut() ? withoutMesh(door, agreed) : agreed)
+  private async follow({
+    listener,
+    open,
+    host: own,
+    always,
+  }: (typeof this.listeners)[number]): Promise<void> {
+    const allowed = this.init.config.peerOn.length > 0 ? [...always, ...this.missedPolls.keys()] : [own]
+    const wanted = new Set(this.init.isolation?.isCut() ? withoutMesh(listener, allowed) : allowed)
     const before = [...open].join()
     for (const host of open) {
       if (wanted.has(host)) continue
       open.delete(host)
-      await door.close(host)
+      await listener.close(host)
       this.init.logger.info({ address: host }, 'the node has stopped listening on an address')
     }
     for (const host of wanted) {
       if (open.has(host)) continue
       try {
-        await door.open(host)
+        await listener.open(host)
         open.add(host)
         this.init.logger.info({ address: host }, 'the node listens on an address')
       } catch (thrown) {
@@ -160,7 +165,7 @@ export class ListenerManager {
         if (failure.code !== 'net.address_absent') this.failures.set(host, failure)
       }
     }
-    if (door.isForPeers === true && [...open].join() !== before)
+    if (listener.isForPeers === true && [...open].join() !== before)
       for (const tell of this.watchers) tell([...open])
   }
 }

@@ -30,18 +30,18 @@ export function keepConnected(
   network: MeshNetwork,
   { addresses }: MeshNode,
   opened: OpenedNode,
-): { readonly search: MemberSearch; readonly tell: () => void } {
+): { readonly search: MemberSearch; readonly updatePeers: () => void } {
   const { registry, identity, scheduler } = opened
   network.setNeighbours([])
-  const tell = (): void => {
+  const updatePeers = (): void => {
     const others = registry.list().filter(({ peer }) => peer !== identity.peerId)
     network.setPeers(others.map(({ peer }) => ({ peer, addresses: search.addressesOf(peer) })))
   }
-  const search = new MemberSearch({ ...opened, network, addresses, onChanged: tell })
-  addresses.onChanged(tell)
+  const search = new MemberSearch({ ...opened, network, addresses, onChanged: updatePeers })
+  addresses.onChanged(updatePeers)
   registry.onGone(() => scheduler.after(LEAVE_GRACE_MS, () => network.enforceGate()))
-  tell()
-  return { search, tell }
+  updatePeers()
+  return { search, updatePeers }
 }
 
 /** Closes or resumes all connections after the `mesh` switch is toggled, or an absence begins or ends. */

@@ -89,7 +89,7 @@ async function bringUp(
     composed
   const { node, functions, listening, awake, facade, control, core } = composed
   recordStart(composed)
-  lifecycle.onStop(() => recordGeneration(composed, 'node:stopped'))
+  lifecycle.onStop(() => recordStopEvent(composed, 'node:stopped'))
   devices.start()
   void gpus.start(config.gpuSystemRoot)
   lifecycle.onStop(() => devices.stop())
@@ -126,7 +126,7 @@ async function bringUp(
   const server = new ControlServer(control, { dataDir, logger, rights: node.rights, onFatal, callerOfTask })
   await server.start()
   lifecycle.onStop(() => server.stop())
-  lifecycle.onStop(() => recordGeneration(composed, 'node:stopping'))
+  lifecycle.onStop(() => recordStopEvent(composed, 'node:stopping'))
   lifecycle.onStop(() => stores.stopWaiting())
   // A deadline of 0, because no peer is connected yet.
   return { control, node, functions, config, registry, ready: await core.status(0) }
@@ -151,6 +151,6 @@ function recordStart({ events, identity, life }: OpenedNode): void {
   events.record({ kind: 'node', type: 'node:started', node: identity.nodeId, detail })
 }
 
-function recordGeneration({ events, identity }: OpenedNode, type: 'node:stopping' | 'node:stopped'): void {
+function recordStopEvent({ events, identity }: OpenedNode, type: 'node:stopping' | 'node:stopped'): void {
   events.record({ kind: 'node', type, node: identity.nodeId })
 }

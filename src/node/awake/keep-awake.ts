@@ -24,8 +24,8 @@ interface KeepAwakeInit {
 
 export class KeepAwake {
   private readonly init: KeepAwakeInit
-  private readonly work = new Demand()
-  private readonly openTasks = new Demand()
+  private readonly work = new ActivityPeriod()
+  private readonly openTasks = new ActivityPeriod()
   private readonly held = new Map<LockKind, () => void>()
   /** When to retry each kind of lock that has failed. */
   private readonly retryAt = new Map<LockKind, number>()
@@ -148,7 +148,7 @@ export class KeepAwake {
 }
 
 /** Merges bursts of activity into one period, so that many short tasks share one sleep lock. Pure. */
-class Demand {
+class ActivityPeriod {
   private firstAt = Number.NEGATIVE_INFINITY
   private lastAt = Number.NEGATIVE_INFINITY
 

@@ -101,7 +101,7 @@ function nearestFolder(path: string): string {
 function refuseOtherAccount(dataDir: string, folder: Stats, command: string, { uid }: Account): void {
   if (uid !== 0) return
   const owner = (statOf(join(dataDir, 'identity.key')) ?? folder).uid
-  if (owner === 0 || !leavesTraces(dataDir)) return
+  if (owner === 0 || !createsFilesAsRoot(dataDir)) return
   const argv = ['sudo', '-u', nameOf(owner, '#'), 'populi', ...command.split(' '), '--data-dir', dataDir]
   throw new CodedError('store.other_account', {
     path: dataDir,
@@ -112,7 +112,7 @@ function refuseOtherAccount(dataDir: string, folder: Stats, command: string, { u
 }
 
 /** Whether files that root creates here belong to root. If not, as on host shares or NFS with root squashing, root does no harm. */
-function leavesTraces(dataDir: string): boolean {
+function createsFilesAsRoot(dataDir: string): boolean {
   const probe = join(dataDir, `.owner-${process.pid}`)
   try {
     closeSync(openSync(probe, 'wx', 0o600))

@@ -61,7 +61,7 @@ export async function initNode(
 ): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
   checkDataDirAccess(dataDir, { command: 'init', isMaking: true })
-  const keep = prepareInitialSettings(dataDir, options.settings, features)
+  const saveSettings = prepareInitialSettings(dataDir, options.settings, features)
   const clock = new SystemClock()
   const identity = await initScope({
     dataDir,
@@ -70,7 +70,7 @@ export async function initNode(
     prepare: (made) =>
       withFreshStores(dataDir, made, (stores) => writeFoundation(stores, made, clock.wall())),
   })
-  keep()
+  saveSettings()
   return describeMembership(identity, dataDir)
 }
 
@@ -93,7 +93,7 @@ export async function joinNode(
   const dataDir = resolve(options.dataDir)
   checkDataDirAccess(dataDir, { command: 'join -', isMaking: true })
   const flags = withTraits(dataDir, options.invite, options.settings, features)
-  let keep = prepareInitialSettings(dataDir, flags, features)
+  let saveSettings = prepareInitialSettings(dataDir, flags, features)
   const { proxy } = loadConfig({ dataDir, env: process.env, flags: flags ?? {}, features })
   const clock = new SystemClock()
   const identity = await joinScope({
@@ -106,11 +106,11 @@ export async function joinNode(
     proxy,
     // Save the proxy, because a service or a later shell may lack the environment variable that named it.
     onProxied: () => {
-      keep = prepareInitialSettings(dataDir, { ...flags, proxy }, features)
+      saveSettings = prepareInitialSettings(dataDir, { ...flags, proxy }, features)
     },
     prepare: (made) => withFreshStores(dataDir, made, () => Promise.resolve()),
   })
-  keep()
+  saveSettings()
   return describeMembership(identity, dataDir)
 }
 
@@ -236,13 +236,14 @@ async function writeFoundation(stores: NodeStores, identity: Identity, atUnixMs:
   })
 }
 
-const KEY = 'own-account-only'
+const OWN_ACCOUNT_ONLY_KEY = 'own-account-only'
 
 /**
  * Marks a data directory from version 0.3 or later, in which only the node's own account may use legacy routes without a token. Older
  * directories keep their behaviour.
  */
-const markOwnAccountOnly = (meta: MetaStore): Promise<void> => meta.put(KEY, Uint8Array.of(1))
+const markOwnAccountOnly = (meta: MetaStore): Promise<void> =>
+  meta.put(OWN_ACCOUNT_ONLY_KEY, Uint8Array.of(1))
 
 export const servesOtherAccounts = ({ facade }: WholeConfig, meta: MetaStore): boolean =>
-  facade.otherAccounts ?? meta.get(KEY) === undefined
+  facade.otherAccounts ?? meta.get(OWN_ACCOUNT_ONLY_KEY) === undefined

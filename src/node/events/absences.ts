@@ -16,7 +16,7 @@ const ABSENT_MS_MIN = 5000
 /** How long after an absence failures are attributed to it. By then dead connections are closed and workers have reported on their tasks. */
 const EXPLAINS_MS = 30_000
 
-interface AbsencesInit {
+interface SuspendDetectorInit {
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly events: EventSink
@@ -24,12 +24,12 @@ interface AbsencesInit {
 }
 
 export class SuspendDetector {
-  private readonly init: AbsencesInit
+  private readonly init: SuspendDetectorInit
   private polledAt: BootMs
   private last: { readonly ms: number; readonly endedAt: BootMs } | undefined
   private cancelPolls: StopTimer | undefined
 
-  constructor(init: AbsencesInit) {
+  constructor(init: SuspendDetectorInit) {
     this.init = init
     this.polledAt = init.clock.now()
   }

@@ -12,7 +12,7 @@ import { dirname } from 'node:path'
 import { CodedError } from '../../base/index.ts'
 
 /** Windows has access lists instead of modes. */
-const MODES_COUNT = process.platform !== 'win32'
+const HAS_POSIX_MODES = process.platform !== 'win32'
 
 /**
  * Makes the folder, for its owner only, unless it exists.
@@ -22,7 +22,7 @@ export async function ensurePrivateFolder(path: string): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode: 0o700 })
     const { mode } = await stat(path)
-    if (MODES_COUNT && (mode & 0o022) !== 0) throw notPrivate(path, mode, '700')
+    if (HAS_POSIX_MODES && (mode & 0o022) !== 0) throw notPrivate(path, mode, '700')
   } catch (cause) {
     throw writeFailed(path, cause)
   }
@@ -62,7 +62,7 @@ export async function readPrivateFile(path: string, bytesMax: number): Promise<U
     const file = await open(path, constants.O_RDONLY)
     try {
       const { mode, size } = await file.stat()
-      if (MODES_COUNT && (mode & 0o077) !== 0) throw notPrivate(path, mode, '600')
+      if (HAS_POSIX_MODES && (mode & 0o077) !== 0) throw notPrivate(path, mode, '600')
       if (size > bytesMax)
         throw new CodedError('store.corrupt', {
           path,

@@ -55,7 +55,7 @@ export class ShownInvite implements WordsHandler {
   private readonly init: ShownInviteInit
   /** The latest invite. Only one has words at a time, because a joining machine cannot say which invite its words are for. */
   private shown: Shown | undefined
-  private beSilent: () => void = () => undefined
+  private stopDiscovery: () => void = () => undefined
 
   constructor(init: ShownInviteInit) {
     this.init = init
@@ -99,13 +99,13 @@ export class ShownInvite implements WordsHandler {
 
   stop(): void {
     this.shown = undefined
-    this.beSilent()
+    this.stopDiscovery()
   }
 
   /** Chooses new words and answers discovery queries while the words are valid. */
   private async open(about: Omit<Shown, 'words'>): Promise<Shown> {
     const { urls, answerSearches, scheduler, logger } = this.init
-    this.beSilent()
+    this.stopDiscovery()
     const shown = { ...about, words: new WordExchangeResponder(randomWords((below) => randomInt(below))) }
     this.shown = shown
     const name = randomBytes(NAME_BYTES).toString('hex')
@@ -124,7 +124,7 @@ export class ShownInvite implements WordsHandler {
       stopPolls()
       stopAnswers()
     }
-    this.beSilent = end
+    this.stopDiscovery = end
     return shown
   }
 

@@ -85,7 +85,7 @@ import {
 import { warningsOf } from './warnings.ts'
 
 /** Ends a terminal task or a task with files when its reader disconnects, unless it was left open or this node is restarting. */
-class TerminalWindows {
+class TaskReaders {
   private readonly leftOpen = new Set<TaskId>()
 
   leaveOpen({ task }: Submission): void {
@@ -156,7 +156,7 @@ interface LocalControlInit {
 
 export class LocalControl implements CoreHandlers {
   private readonly init: LocalControlInit
-  private readonly windows = new TerminalWindows()
+  private readonly readers = new TaskReaders()
   private logReaders = 0
   private readonly startedAt: number
 
@@ -312,7 +312,7 @@ export class LocalControl implements CoreHandlers {
   }
 
   leave(id: TaskId): void {
-    this.windows.leaveOpen(this.submission(id))
+    this.readers.leaveOpen(this.submission(id))
   }
 
   async wait(id: TaskId, signal: AbortSignal): Promise<TaskView> {
@@ -452,7 +452,7 @@ export class LocalControl implements CoreHandlers {
         report(event.type === 'result' && submitter.isStopping ? { ...event, isNodeStopping: true } : event),
       )
     })
-    const stopWatching = this.windows.watchReader(submission, signal)
+    const stopWatching = this.readers.watchReader(submission, signal)
     await submission.done
     stopWatching()
   }
@@ -470,7 +470,7 @@ export class LocalControl implements CoreHandlers {
       report(
         event.type === 'output' ? event : { type: 'output', stream: 'stderr', chunk: gapText(event.bytes) },
       )
-    const stopWatching = this.windows.watchReader(submission, signal)
+    const stopWatching = this.readers.watchReader(submission, signal)
     await submission.accepted
     await submitter.memberOutput.read(submission, { follow: true }, pass, signal)
     await submission.done

@@ -50,7 +50,7 @@ interface Pending {
 export class Rpc {
   private readonly transport: Transport
   private readonly scheduler: Scheduler
-  private readonly demand: DialOnDemandQueue
+  private readonly dialQueue: DialOnDemandQueue
   private readonly logger: Logger
   private readonly rights: RoleGuard
   private readonly handlers = new Map<string, Handled>()
@@ -67,7 +67,7 @@ export class Rpc {
     this.scheduler = scheduler
     this.logger = logger
     this.rights = rights
-    this.demand = new DialOnDemandQueue(transport, scheduler, 'rpc')
+    this.dialQueue = new DialOnDemandQueue(transport, scheduler, 'rpc')
     transport.onMessage('rpc', (from, bytes) => this.receive(from, bytes))
     transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected') this.failAll(peer)
@@ -134,7 +134,7 @@ export class Rpc {
       const unreachable = (): void =>
         failed(new CodedError('net.peer_unreachable', { peer: this.nameOf(peer) }))
       const frame = encode({ kind: 'request', id, method, body })
-      const sent = this.demand.send(peer, frame, ON_DEMAND_DIAL_TIMEOUT_MS, unreachable)
+      const sent = this.dialQueue.send(peer, frame, ON_DEMAND_DIAL_TIMEOUT_MS, unreachable)
       if (sent === 'full') failed(new CodedError('net.queue_full', { peer: this.nameOf(peer) }))
       else if (sent === 'disconnected') unreachable()
     })

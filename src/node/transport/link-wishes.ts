@@ -11,7 +11,7 @@ const POLL_MS = 1000
 /** This spans several polls, so that one missed poll closes no connection. */
 const WANTED_MS = 5 * POLL_MS
 
-interface LinkWishesInit {
+interface RequiredConnectionsInit {
   readonly transport: Transport
   readonly scheduler: Scheduler
   /** Each returns the peers that one part of the node needs now. */
@@ -19,10 +19,10 @@ interface LinkWishesInit {
 }
 
 export class RequiredConnections {
-  private readonly init: LinkWishesInit
+  private readonly init: RequiredConnectionsInit
   private cancel: StopTimer | undefined
 
-  constructor(init: LinkWishesInit) {
+  constructor(init: RequiredConnectionsInit) {
     this.init = init
   }
 

@@ -22,7 +22,7 @@ type TaskMessageHandler = (from: PeerId, message: TaskMessage) => void
 export class TaskLink {
   private readonly transport: Transport
   private readonly scheduler: Scheduler
-  private readonly demand: DialOnDemandQueue
+  private readonly dialQueue: DialOnDemandQueue
   private readonly logger: Logger
   private readonly rights: RoleGuard
   private readonly waiting = new Map<PeerId, Uint8Array[]>()
@@ -37,7 +37,7 @@ export class TaskLink {
     this.scheduler = scheduler
     this.logger = logger
     this.rights = rights
-    this.demand = new DialOnDemandQueue(transport, scheduler, 'task')
+    this.dialQueue = new DialOnDemandQueue(transport, scheduler, 'task')
     transport.onMessage('task', (from, bytes) => this.handOver(from, decodeTaskMessage(bytes)))
     transport.onPeer(({ type, peer }) => {
       if (type !== 'disconnected') return
@@ -81,7 +81,8 @@ export class TaskLink {
     const bytes = encodeTaskMessage(message)
     const queue = this.waiting.get(to)
     if (queue !== undefined) queue.push(bytes)
-    else if (this.demand.send(to, bytes, ON_DEMAND_DIAL_TIMEOUT_MS, unsent) === 'full') this.wait(to, bytes)
+    else if (this.dialQueue.send(to, bytes, ON_DEMAND_DIAL_TIMEOUT_MS, unsent) === 'full')
+      this.wait(to, bytes)
   }
 
   private sendHeld(to: PeerId): void {

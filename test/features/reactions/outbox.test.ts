@@ -54,5 +54,5 @@ test('the fullest channel loses its oldest message at the limit, and all are dro
   for (let count = 0; count < LIMITS.noticesWaitingMax; count += 1) await post('phone', `${count}`)
   expect(dropped).toEqual(['0'])
   await time.run(LIMITS.noticeAgeMsMax + MINUTE)
-  expect(outbox.letters).toEqual([])
+  expect(outbox.pending).toEqual([])
 })

@@ -14,7 +14,7 @@ import { type Argv, type Channel, digestOf, type RuleAction, type RuleSet } from
 import { causesOf, identityOf, isFault, orderReasonOf } from './rule-event.ts'
 import { describeRuleEvent } from './wording.ts'
 
-interface DeedsInit {
+interface RuleActionRunnerInit {
   readonly self: string
   readonly logger: Logger
   readonly audit: Pick<Audit, 'record'>
@@ -28,13 +28,13 @@ interface DeedsInit {
 export class RuleActionRunner {
   /** `failed` counts speech, commands and orders. */
   readonly tally = new OutcomeTally([...RULE_OUTCOMES, 'failed'])
-  private readonly init: DeedsInit
+  private readonly init: RuleActionRunnerInit
   /** Actions run one at a time, in the order of the rules' priorities. */
   private acting: Promise<void> = Promise.resolve()
   private speaking: Promise<void> = Promise.resolve()
   private unspoken = 0
 
-  constructor(init: DeedsInit) {
+  constructor(init: RuleActionRunnerInit) {
     this.init = init
   }
 

@@ -159,7 +159,7 @@ export class RuleJudge {
     const verdicts: Verdict[] = []
     for (const rule of this.rules)
       for (const [key, wait] of due) {
-        if (wait.rule !== rule.id || this.holds(wait, now)) continue
+        if (wait.rule !== rule.id || this.postponeWhileOffline(wait, now)) continue
         this.waits.delete(key)
         verdicts.push({ rule, news: wait.news, outcome: this.fire(rule, wait.news, now), atUnixMs: now })
       }
@@ -167,7 +167,7 @@ export class RuleJudge {
   }
 
   /** A laptop that sees no other machine has probably left the network, so its connectivity faults wait until it has been back for a while. */
-  private holds(wait: Wait, now: number): boolean {
+  private postponeWhileOffline(wait: Wait, now: number): boolean {
     const { around } = this
     const isCutOff = isConnectivityFault(wait.news.type) && around.isLaptop(around.self) && around.isAlone()
     if (!isCutOff && !wait.wasCutOff) return false
@@ -206,7 +206,7 @@ export class RuleJudge {
     }
     if (!matches(rule, event) || this.isRepeated(rule, event, now)) return undefined
     if (rule.nodes.length === 0 && this.isLaptopSleep(event)) return 'laptop'
-    if (isToldByItsArray(rule, event)) return 'member'
+    if (isReportedByArray(rule, event)) return 'member'
     const dueUnixMs = this.dueOf(rule, event, now)
     if (dueUnixMs <= now) return this.fire(rule, event, now)
     const key = keyOf(rule, event.type, event)
@@ -271,7 +271,7 @@ export class RuleJudge {
 }
 
 /** Whether the array's end event replaces that of an array member. Not for rules that act, or that filter by machine, reason or array member. */
-function isToldByItsArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: RuleEvent): boolean {
+function isReportedByArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: RuleEvent): boolean {
   if (detail['arrayIndex'] === undefined || !TASK_ENDS.includes(type) || type === 'task:fallback')
     return false
   const arrayName = String(detail['name']).replace(/\[\d+\]$/, '')

@@ -43,7 +43,7 @@ interface Lane {
 }
 
 export class Outbox {
-  letters: readonly Notification[]
+  pending: readonly Notification[]
   private readonly init: OutboxInit
   private readonly lanes = new Map<string, Lane>()
   private channels: readonly Channel[] = []
@@ -51,7 +51,7 @@ export class Outbox {
 
   constructor(init: OutboxInit, saved: readonly Notification[] = []) {
     this.init = init
-    this.letters = saved
+    this.pending = saved
   }
 
   /** The error of each channel whose last attempt failed. */
@@ -60,7 +60,7 @@ export class Outbox {
   }
 
   waitingFor(name: string): readonly Notification[] {
-    return this.letters.filter(({ channel }) => channel === name)
+    return this.pending.filter(({ channel }) => channel === name)
   }
 
   /** Sets the channels and retries all queued messages immediately, because the configuration may have been corrected. */
@@ -70,16 +70,16 @@ export class Outbox {
       lane.stopPause?.()
       if (lane.sending === undefined) this.lanes.delete(name)
     }
-    for (const name of new Set(this.letters.map(({ channel }) => channel))) void this.send(name)
+    for (const name of new Set(this.pending.map(({ channel }) => channel))) void this.send(name)
   }
 
   /** Resolves when the message has left the outbox, or its channel has failed once. */
   post(message: Notification): Promise<void> {
-    this.letters = [...this.letters, message]
-    if (this.letters.length > LIMITS.noticesWaitingMax) {
+    this.pending = [...this.pending, message]
+    if (this.pending.length > LIMITS.noticesWaitingMax) {
       const queued = ({ channel }: Notification): number => this.waitingFor(channel).length
       this.remove(
-        this.letters.reduce((one, other) => (queued(other) > queued(one) ? other : one)),
+        this.pending.reduce((one, other) => (queued(other) > queued(one) ? other : one)),
         'dropped',
       )
     }
@@ -118,30 +118,30 @@ export class Outbox {
   }
 
   /** @returns whether the notification has left the outbox. */
-  private async attempt(mail: Notification, lane: Lane): Promise<boolean> {
+  private async attempt(notification: Notification, lane: Lane): Promise<boolean> {
     const { clock, deliver, wins, onOutcome } = this.init
-    const { message, claim } = mail
-    const channel = this.channels.find(({ name }) => name === mail.channel)
-    const ageMs = clock.wall() - mail.atUnixMs
-    if (channel === undefined || ageMs > LIMITS.noticeAgeMsMax) return this.remove(mail, 'dropped')
-    if (claim !== undefined && !(await wins(claim))) return this.remove(mail, 'elsewhere')
+    const { message, claim } = notification
+    const channel = this.channels.find(({ name }) => name === notification.channel)
+    const ageMs = clock.wall() - notification.atUnixMs
+    if (channel === undefined || ageMs > LIMITS.noticeAgeMsMax) return this.remove(notification, 'dropped')
+    if (claim !== undefined && !(await wins(claim))) return this.remove(notification, 'elsewhere')
     if (this.isStopped) return false
-    mail.claim = undefined
+    notification.claim = undefined
     const age = ageMs < FRESH_MS ? '' : ` That was ${formatDuration(ageMs)} ago.`
     try {
       await deliver(channel, { ...message, text: message.text + age })
       lane.problem = undefined
       lane.pauseMs = 0
-      return this.remove(mail, 'sent')
+      return this.remove(notification, 'sent')
     } catch (thrown) {
       lane.problem = toCodedError(thrown)
-      onOutcome(mail, 'failed', lane.problem)
-      return lane.problem.code === 'notify.refused' && this.remove(mail, 'dropped')
+      onOutcome(notification, 'failed', lane.problem)
+      return lane.problem.code === 'notify.refused' && this.remove(notification, 'dropped')
     }
   }
 
   private remove(message: Notification, outcome: MessageOutcome): true {
-    this.letters = this.letters.filter((other) => other !== message)
+    this.pending = this.pending.filter((other) => other !== message)
     this.init.onOutcome(message, outcome)
     return true
   }

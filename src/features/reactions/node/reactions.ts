@@ -60,7 +60,7 @@ export interface ReactionsInit {
 export class Reactions {
   set: RuleSet = NO_RULES
   readonly outbox: Outbox
-  readonly deeds: RuleActionRunner
+  readonly actions: RuleActionRunner
   readonly messageTally = new OutcomeTally(MESSAGE_OUTCOMES)
   private readonly init: ReactionsInit
   private readonly scheduler: CancellableScheduler
@@ -82,7 +82,7 @@ export class Reactions {
       ...parts,
       current: () => ({
         judge: this.judge.state,
-        letters: this.outbox.letters,
+        letters: this.outbox.pending,
         grants: [...this.claims.grants],
       }),
     })
@@ -110,7 +110,7 @@ export class Reactions {
     )
     const { wins } = this.claims
     this.outbox = new Outbox({ ...parts, wins, onOutcome: this.recordMessage }, saved?.letters)
-    this.deeds = new RuleActionRunner({ ...parts, wins, post: (message) => this.outbox.post(message) })
+    this.actions = new RuleActionRunner({ ...parts, wins, post: (message) => this.outbox.post(message) })
     const relay = new Relay({
       ...parts,
       subscribers: this.subscribers,
@@ -220,7 +220,7 @@ export class Reactions {
   }
 
   private carryOut(verdicts: readonly Verdict[]): void {
-    for (const verdict of verdicts) this.deeds.carryOut(verdict, this.set)
+    for (const verdict of verdicts) this.actions.carryOut(verdict, this.set)
     if (verdicts.some(({ outcome }) => outcome === 'fired' || outcome === 'flood')) void this.state.save()
     else if (verdicts.length > 0 || this.judge.dueUnixMs !== undefined) this.state.saveLater()
     this.setTimer()

@@ -66,11 +66,11 @@ const FINAL_CAUSES = new Map<string | undefined, Reason | undefined>([
   ['spawn-failed', 'cannot_start'],
 ])
 
-const toldSchema = z.object({ news: ruleEventSchema, ageMs: z.int().min(0).max(LIMITS.eventRelayMsMax) })
+const relayedSchema = z.object({ news: ruleEventSchema, ageMs: z.int().min(0).max(LIMITS.eventRelayMsMax) })
 
 const RELAY_EVENT = peerRequest('reactions.event', {
   roles: ALL,
-  input: jsonBodyCodec(toldSchema),
+  input: jsonBodyCodec(relayedSchema),
   output: EMPTY_BODY,
 })
 
@@ -121,34 +121,34 @@ export function redactRuleEvent({ sequence, atUnixMs, type, node, reason, detail
 export class Relay {
   private readonly init: RelayInit
   /** Events for each machine, in order, so that the end of a fault cannot overtake its beginning. */
-  private readonly queues = new Map<PeerId, { readonly news: RuleEvent; readonly at: number }[]>()
+  private readonly queues = new Map<PeerId, { readonly event: RuleEvent; readonly at: number }[]>()
 
   constructor(init: RelayInit) {
     this.init = init
-    init.rpc.handle(RELAY_EVENT, (told, from) => this.receive(from, told))
+    init.rpc.handle(RELAY_EVENT, (relayed, from) => this.receive(from, relayed))
   }
 
   /** Called for each event that this node records. */
   pass(event: RuleEvent): void {
-    if (event.type === 'task:ended') this.standIn(event)
+    if (event.type === 'task:ended') this.reportForSubmitter(event)
     else if (RELAYED_EVENT_TYPES.includes(event.type))
-      for (const peer of this.wanting(event)) this.enqueue(peer, event)
+      for (const peer of this.subscribersOf(event)) this.enqueue(peer, event)
   }
 
-  private wanting(event: RuleEvent): readonly PeerId[] {
+  private subscribersOf(event: RuleEvent): readonly PeerId[] {
     return this.init
       .subscribers()
       .flatMap(({ peer, record }) => (isSubscribed(record?.rules?.hear, event) ? [peer] : []))
   }
 
   /** The worker reports the end of a task whose submitter is offline, such as a closed laptop. */
-  private standIn(event: RuleEvent): void {
+  private reportForSubmitter(event: RuleEvent): void {
     const { self, scheduler, ownSubscriptions, isUnfetched, hear } = this.init
     if (event.node === self || !FINAL_CAUSES.has(event.reason)) return
     const type = event.detail['runState'] === 'complete' ? 'task:completed' : 'task:failed'
     const detail = { ...event.detail, silentSubmitter: event.node ?? '' }
     const ruleEvent = { ...event, type, node: self, detail, reason: FINAL_CAUSES.get(event.reason) }
-    if (!isSubscribed(ownSubscriptions(), ruleEvent) && this.wanting(ruleEvent).length === 0) return
+    if (!isSubscribed(ownSubscriptions(), ruleEvent) && this.subscribersOf(ruleEvent).length === 0) return
     scheduler.after(SUBMITTER_MS, () => {
       if (!isUnfetched(String(event.detail['taskId']))) return
       hear(ruleEvent)
@@ -161,7 +161,7 @@ export class Relay {
     if (queue.length >= LIMITS.noticesWaitingMax)
       return this.init.logger.debug({ peer }, 'too many events wait for the rules of another machine')
     this.queues.set(peer, queue)
-    if (queue.push({ news: redactRuleEvent(event), at: this.init.clock.now() }) === 1) void this.send(peer)
+    if (queue.push({ event: redactRuleEvent(event), at: this.init.clock.now() }) === 1) void this.send(peer)
   }
 
   private async send(peer: PeerId): Promise<void> {
@@ -171,7 +171,7 @@ export class Relay {
       const ageMs = Math.round(clock.now() - next.at)
       try {
         if (ageMs <= LIMITS.eventRelayMsMax)
-          await rpc.request(peer, RELAY_EVENT, { news: next.news, ageMs }, AGAIN_MS)
+          await rpc.request(peer, RELAY_EVENT, { news: next.event, ageMs }, AGAIN_MS)
       } catch {
         return void scheduler.after(AGAIN_MS, () => void this.send(peer))
       }
@@ -180,7 +180,7 @@ export class Relay {
     this.queues.delete(peer)
   }
 
-  private receive(from: PeerId, { news: event, ageMs }: z.infer<typeof toldSchema>): void {
+  private receive(from: PeerId, { news: event, ageMs }: z.infer<typeof relayedSchema>): void {
     const { registry, clock, hear, isRunning } = this.init
     if (!isRunning()) throw new CodedError('node.stopping')
     if (!RELAYED_EVENT_TYPES.includes(event.type))

@@ -137,13 +137,13 @@ export class RuleControl {
   }
 
   view(warnings: readonly string[] = []): ReactionsView {
-    const { set, deeds, outbox, messageTally, mutedUntil, subscribers } = this.reactions
+    const { set, actions, outbox, messageTally, mutedUntil, subscribers } = this.reactions
     return {
       path: this.atStart.path,
       rules: set.rules.map((rule) => ({
         name: rule.name,
         ...describeRule(rule),
-        counts: deeds.tally.of(rule.name),
+        counts: actions.tally.of(rule.name),
       })),
       channels: set.channels.map(({ name, type }) => ({
         name,

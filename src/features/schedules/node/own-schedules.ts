@@ -93,12 +93,12 @@ export class OwnSchedules {
   /** Must be called after the journal has been loaded. */
   start(): void {
     this.startedAt = this.context.scheduler.now()
-    this.keepTime()
+    this.updateTimer()
   }
 
   stop(): void {
     this.startedAt = undefined
-    this.keepTime()
+    this.updateTimer()
   }
 
   has(schedule: string): boolean {
@@ -176,7 +176,7 @@ export class OwnSchedules {
       this.copies.delete(schedule)
       this.heardAt.delete(schedule)
     } else if (before !== undefined || this.copies.size < LIMITS.schedulesMax) this.copies.set(schedule, copy)
-    this.keepTime()
+    this.updateTimer()
     // `ran` already saves the due times that have run, so the whole copy need not be rewritten after each run.
     const isSaved =
       before?.text.json === copy?.text.json &&
@@ -185,7 +185,7 @@ export class OwnSchedules {
     if (!isSaved) await this.context.meta.put(COPIES_KEY, encode([...this.copies]))
   }
 
-  private keepTime(): void {
+  private updateTimer(): void {
     if (this.copies.size > 0 && this.startedAt !== undefined) {
       this.stopTicks ??= this.context.scheduler.every(TICK_MS, () => this.tick())
       return

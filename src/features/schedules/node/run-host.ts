@@ -19,7 +19,7 @@ import { hasValidScheduleSignature, parseScheduleSettings } from './schedule-tex
 /** The latest time that a `Date` can have. */
 const DATE_MS_MAX = 8.64e15
 
-const questionSchema = z.object({
+const requestSchema = z.object({
   name: z.string().max(LIMITS.taskNameCharsMax),
   taskId: z.string(),
   dueUnixMs: z.int().min(0).max(DATE_MS_MAX),
@@ -30,7 +30,7 @@ const questionSchema = z.object({
   /** `--late` does not apply to a manual run. Leaders before 0.3 do not send this field. */
   isByHand: z.boolean().optional(),
 })
-export type HostRunRequest = z.output<typeof questionSchema>
+export type HostRunRequest = z.output<typeof requestSchema>
 
 const runAnswerSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('unfinished') }),
@@ -43,12 +43,12 @@ export type HostRunResponse = z.output<typeof runAnswerSchema>
 /** From the leader to the machine that hosts a run. The first request starts it. */
 export const HOST_RUN = peerRequest('schedules.run', {
   roles: ADMIN,
-  input: questionSchema,
+  input: requestSchema,
   output: runAnswerSchema,
 })
 
 /** The part of `OwnSchedules` that knows which schedules are pinned here, and which due times have run. */
-interface Own {
+interface PinnedSchedules {
   has(schedule: string): boolean
   hasRun(schedule: string, dueUnixMs: number): boolean
   ran(schedule: string, dueUnixMs: UnixMs): void
@@ -56,12 +56,12 @@ interface Own {
 
 export class RunHost {
   private readonly context: ScheduleContext
-  private readonly own: () => Own
+  private readonly own: () => PinnedSchedules
 
-  constructor(context: ScheduleContext, own: () => Own) {
+  constructor(context: ScheduleContext, own: () => PinnedSchedules) {
     this.own = own
     this.context = context
-    context.node.rpc.handle(HOST_RUN, (question) => this.answer(question))
+    context.node.rpc.handle(HOST_RUN, (request) => this.answer(request))
     context.node.rpc.handle(MISSING_SECRETS, ({ names }) => ({
       names: listMissingLocalSecrets(context, names),
     }))
@@ -100,15 +100,15 @@ export class RunHost {
     )
   }
 
-  private async answer(question: HostRunRequest): Promise<HostRunResponse> {
-    const { name, cancels, dueUnixMs } = question
-    const known = this.context.node.submitter.get(taskId(question.taskId))
+  private async answer(request: HostRunRequest): Promise<HostRunResponse> {
+    const { name, cancels, dueUnixMs } = request
+    const known = this.context.node.submitter.get(taskId(request.taskId))
     if (known === undefined && cancels) return { type: 'ended', result: { state: 'cancelled' } }
-    if (known === undefined && isOfDueTime(question) && this.own().hasRun(name, dueUnixMs))
+    if (known === undefined && isOfDueTime(request) && this.own().hasRun(name, dueUnixMs))
       return { type: 'ended', result: { state: 'missed', why: 'its machine has run a later due time' } }
     const isBusy = this.own().has(name) ? this.isBusy(name) : this.hasBoundRun(name)
     if (known === undefined && isBusy) return { type: 'unfinished' }
-    const submission = known ?? this.submit(question, false)
+    const submission = known ?? this.submit(request, false)
     if (submission.task.record.schedule?.name !== name) throw new CodedError('schedule.changed', { name })
     if (cancels) submission.cancel()
     if (!submission.isEnded) return { type: 'unfinished' }
@@ -117,8 +117,8 @@ export class RunHost {
   }
 
   /** @param isOwn whether this machine begins the run without a leader. @throws CodedError */
-  submit(question: Omit<HostRunRequest, 'cancels'>, isOwn: boolean): Submission {
-    const { name, text, dueUnixMs, taskId: id, version = 1 } = question
+  submit(request: Omit<HostRunRequest, 'cancels'>, isOwn: boolean): Submission {
+    const { name, text, dueUnixMs, taskId: id, version = 1 } = request
     const { node, self, keys } = this.context
     const on = this.context.registry.nameOf(self)
     // Without the signature check, another admin could pass off its own command as authored by this machine.
@@ -148,13 +148,13 @@ export class RunHost {
       schedule: {
         name,
         author: text.author,
-        ...((isOwn || question.isByHand === false) && {
+        ...((isOwn || request.isByHand === false) && {
           lastChanceUnixMs: unixMs(startDeadlineOf(atUnixMs, settings)),
         }),
-        ...(isOfDueTime(question) && { due: { version, atUnixMs, isOwn } }),
+        ...(isOfDueTime(request) && { due: { version, atUnixMs, isOwn } }),
       },
     })
-    if (isOfDueTime(question)) void submission.accepted.then(() => this.own().ran(name, atUnixMs))
+    if (isOfDueTime(request)) void submission.accepted.then(() => this.own().ran(name, atUnixMs))
     return submission
   }
 }

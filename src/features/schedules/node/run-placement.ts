@@ -14,16 +14,16 @@ import {
 import type { ScheduleContext } from './schedule-context.ts'
 import { parseScheduleText, type ScheduleSettings } from './schedule-text.ts'
 
-interface Wish {
+interface RunToPlace {
   readonly name: string
   readonly settings: ScheduleSettings
   readonly author: PeerId
   readonly exclude?: readonly PeerId[]
 }
 
-function questionOf(
+function placementInputOf(
   { node, taskIds, config }: ScheduleContext,
-  { name, settings, author, exclude }: Wish,
+  { name, settings, author, exclude }: RunToPlace,
 ): Parameters<typeof place> {
   const { on, demand = {}, policy } = settings
   // The leader places a run again when its machine is lost.
@@ -57,8 +57,8 @@ function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate)
  * Prefers machines that lend and do not have `--lending=last`. The leader comes last among them, because a run that is lost together with
  * the leader has to wait until its lease expires.
  */
-export function placeScheduleRun(context: ScheduleContext, wish: Wish): RunPlace | undefined {
-  const [task, candidates, policy] = questionOf(context, wish)
+export function placeScheduleRun(context: ScheduleContext, wish: RunToPlace): RunPlace | undefined {
+  const [task, candidates, policy] = placementInputOf(context, wish)
   const reluctant = candidates.flatMap(({ peer, remoteExecute, lending }) =>
     remoteExecute && lending !== 'last' ? [] : [peer],
   )
@@ -73,8 +73,8 @@ export function placeScheduleRun(context: ScheduleContext, wish: Wish): RunPlace
 }
 
 /** Wakes a sleeping machine that would take the run. */
-export function wakeMachinesForRun(context: ScheduleContext, wish: Wish): void {
-  const [task, candidates, policy] = questionOf(context, wish)
+export function wakeMachinesForRun(context: ScheduleContext, wish: RunToPlace): void {
+  const [task, candidates, policy] = placementInputOf(context, wish)
   for (const peer of machinesToWake([task], candidates, policy))
     context.node.hooks.one('sleepers')?.want(peer)
 }
@@ -83,14 +83,14 @@ interface Prospects {
   /** The machines that can take the run now, or later without manual intervention. */
   readonly machines: readonly string[]
   /** Why no machine can take the run now. */
-  readonly obstacle: string | undefined
+  readonly blocker: string | undefined
 }
 
-export function explainRunPlacement(context: ScheduleContext, wish: Wish): Prospects {
-  const { verdicts, surface, reason } = place(...questionOf(context, wish))
+export function explainRunPlacement(context: ScheduleContext, wish: RunToPlace): Prospects {
+  const { verdicts, surface, reason } = place(...placementInputOf(context, wish))
   const possible = verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(isTransientReason))
   const machines = possible.map(({ nodeId }) => nodeId)
-  if (surface !== 'none') return { machines, obstacle: undefined }
+  if (surface !== 'none') return { machines, blocker: undefined }
   // Also explains machines skipped only for an unreliable clock, which would otherwise seem idle for no reason.
   const passedOver = verdicts.filter(({ reasons }) => reasons.join() === 'clock_unreliable')
   const clauses = (possible.length > 0 ? [...possible, ...passedOver] : verdicts).flatMap(
@@ -101,7 +101,7 @@ export function explainRunPlacement(context: ScheduleContext, wish: Wish): Prosp
       return main === 'not_requested_node' ? [] : [`${nodeId}: ${REASONS[main].sentence}${remedy}`]
     },
   )
-  return { machines, obstacle: clauses.join('; ') || REASONS[reason].sentence }
+  return { machines, blocker: clauses.join('; ') || REASONS[reason].sentence }
 }
 
 /** The machine that the current version names with `--on`. */

@@ -84,7 +84,7 @@ export class RunWatch {
       this.silentSince = undefined
       return { type: 'schedule.move', name, run: run.number, leases: run.leases, place }
     }
-    const { machines, obstacle: blocker } = explainRunPlacement(this.context, wish)
+    const { machines, blocker } = explainRunPlacement(this.context, wish)
     return machines.length > 0 ? undefined : failed(name, run, `no machine can finish it (${blocker})`)
   }
 

@@ -175,7 +175,7 @@ export class ScheduleLeader {
     const place = gone === undefined ? placeScheduleRun(this.context, wish) : undefined
     if (place === undefined && gone === undefined) wakeMachinesForRun(this.context, wish)
     if (place === undefined)
-      tracked.blocker = gone?.message ?? explainRunPlacement(this.context, wish).obstacle
+      tracked.blocker = gone?.message ?? explainRunPlacement(this.context, wish).blocker
     return place
   }
 

@@ -309,7 +309,7 @@ export class ScheduleRequests {
     const settings = { ...given, policy: policyOf(config) }
     this.refuseUnknownOptions(given)
     const signed = signSettings(keys, name, settings)
-    const { machines, obstacle: why = '' } = explainRunPlacement(this.context, {
+    const { machines, blocker: why = '' } = explainRunPlacement(this.context, {
       name,
       settings,
       author: self,

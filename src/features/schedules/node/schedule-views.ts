@@ -93,7 +93,7 @@ function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
   if (reading instanceof CodedError)
     return { ...never, machines: [], obstacle: `${reading.message}; ${reading.hint}` }
   const { settings, timetable } = reading
-  const { machines, obstacle: blocker } = explainRunPlacement(context, {
+  const { machines, blocker } = explainRunPlacement(context, {
     name: row.name,
     settings,
     author: version.text.author,
