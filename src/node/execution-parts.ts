@@ -42,7 +42,7 @@ export interface ExecutionParts {
   readonly functions: FunctionRegistry
 }
 
-/** Starts nothing. */
+/** Only constructs the components. `start-node.ts` starts them. */
 export function createExecutionParts(init: OpenedNode, delegation: Delegation): ExecutionParts {
   const { config, clock, scheduler } = init
   const execLogger = init.logger.child({ room: 'exec' })

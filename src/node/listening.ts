@@ -161,7 +161,7 @@ export class ListenerManager {
         this.init.logger.info({ address: host }, 'the node listens on an address')
       } catch (thrown) {
         const failure = toCodedError(thrown)
-        // An address can vanish meanwhile, and a new IPv6 address cannot be used in its first second.
+        // A missing address is not a failure: it may just have been removed, and a new IPv6 address is unusable for its first second.
         if (failure.code !== 'net.address_absent') this.failures.set(host, failure)
       }
     }

@@ -128,7 +128,7 @@ async function bringUp(
   lifecycle.onStop(() => server.stop())
   lifecycle.onStop(() => recordStopEvent(composed, 'node:stopping'))
   lifecycle.onStop(() => stores.stopWaiting())
-  // A deadline of 0, because no peer is connected yet.
+  // Read the status without waiting for the leader, because no peer is connected yet.
   return { control, node, functions, config, registry, ready: await core.status(0) }
 }
 

@@ -36,7 +36,7 @@ export const CRON = wordKind(
 export const ZONE = wordKind('a time zone such as Europe/Berlin or UTC', (text) => {
   try {
     const { timeZone } = offsetFormat(text).resolvedOptions()
-    // ICU answers with the former names of some cities, such as Calcutta for Kolkata.
+    // Take only the capitalisation from ICU, which returns the former names of some cities, such as Calcutta for Kolkata.
     return timeZone.toLowerCase() === text.toLowerCase() ? timeZone : text
   } catch {
     const zones = Intl.supportedValuesOf('timeZone')
@@ -46,7 +46,7 @@ export const ZONE = wordKind('a time zone such as Europe/Berlin or UTC', (text) 
   }
 })
 
-/** ICU reads other abbreviations as Java does, so BST is Bangladesh, and EST and MST have no summer time. */
+/** The unambiguous zone abbreviations. ICU reads others as Java does: BST is Bangladesh, and EST and MST have no daylight saving time. */
 const CLEAR_ABBREVIATIONS = /^(UTC|UCT|GMT|CET|EET|MET|WET|HST|JST|PST|PRC|ROC|ROK)$/i
 const MEANT_ZONES: Readonly<Record<string, string>> = {
   BST: 'Europe/London',
@@ -77,7 +77,7 @@ export function applyCrontabDayRule(cron: string): string {
   return day.startsWith('*') || weekday.startsWith('*') ? fields.with(-1, `+${weekday}`).join(' ') : cron
 }
 
-/** Sunday is both 0 and 7, and programs disagree on which of them ends these ranges. */
+/** Suggests a fix for an ambiguous weekday range. Sunday is both 0 and 7, and cron programs disagree on which number ends a range. */
 function unclearWeekday(term: string): string | undefined {
   const [, first = '', step] = /^\+?(\w+)\/(\d+)$/.exec(term) ?? []
   const from = /\d/.test(first) ? Number(first) : WEEKDAYS.indexOf(first)
@@ -172,7 +172,7 @@ export class Timetable {
     return (this.readings.nextRun(new Date(reading))?.getTime() ?? NEVER) - offsetMs
   }
 
-  /** Searches the previous day too, because a clock change affects due times after it for the length of the shift. */
+  /** Finds a change of the UTC offset on `day` or the day before. A change late on the day before can still shift due times on `day`. */
   private changeAround(day: number): Change {
     if (this.known?.day === day) return this.known.change
     let [early, at] = [(day - 1) * DAY_MS, (day + 1) * DAY_MS]

@@ -56,7 +56,7 @@ export class KeepAwake {
     return this.wasDenied
   }
 
-  /** Counts as work until `request` has settled. */
+  /** Keeps the machine awake, as for a running task, until `request` has settled. */
   async during(request: Promise<void>): Promise<void> {
     this.requests += 1
     this.notice()

@@ -66,7 +66,7 @@ function commandOf(kind: LockKind): readonly [string, ...string[]] {
   }
 }
 
-/** The programs need none of the node's secrets, and their errors have to be in English. */
+/** A minimal environment for the lock programs: without the node's secrets, and with English errors for `isDenial`. */
 function environment(): NodeJS.ProcessEnv {
   const { PATH, XDG_RUNTIME_DIR, DBUS_SESSION_BUS_ADDRESS, DBUS_SYSTEM_BUS_ADDRESS } = process.env
   return { PATH, XDG_RUNTIME_DIR, DBUS_SESSION_BUS_ADDRESS, DBUS_SYSTEM_BUS_ADDRESS, LC_ALL: 'C' }

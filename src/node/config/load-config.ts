@@ -190,14 +190,14 @@ export function loadConfig(init: {
   }
 }
 
-/** `ALL_PROXY` belongs to other programs too, so a value that is no SOCKS5 proxy is not an error. */
+/** Reads `peer.proxy`, or else `ALL_PROXY`. Other programs use `ALL_PROXY` too, so a non-SOCKS5 value there is ignored. */
 function proxyOf(flags: ConfigFlags, layers: ConfigLayers): string | undefined {
   const general = layers.env['ALL_PROXY'] || layers.env['all_proxy'] || 'off'
   const proxy = readSetting(SETTINGS.proxy, flags.proxy, layers) ?? SETTINGS.proxy.kind.read(general)
   return proxy instanceof Refused || proxy === 'off' ? undefined : proxy
 }
 
-/** Reads the lease clock settings. Lease safety needs a drift bound only for each machine's own clock, so one machine can raise it alone. */
+/** Reads the lease clock settings. The drift bound covers only this machine's clock, so it can be raised without changing other machines. */
 function clockOfLeases(
   flags: ConfigFlags,
   layers: ConfigLayers,

@@ -22,7 +22,7 @@ const pathsKind: ValueKind<Paths> = {
         return new Refused(`the path of ${name} must be one line that begins with / or ~/`)
       const twin = Object.keys(paths).find((other) => pathVariable(other) === pathVariable(name))
       if (twin !== undefined) return new Refused(`${twin} and ${name} would both be $${pathVariable(name)}`)
-      // `resolve` drops a trailing slash. It changes what programs such as rsync do, so the command must add it if needed.
+      // `resolve` drops a trailing slash. A command for which the slash matters, such as rsync, must add it.
       paths[name] = resolve(path.replace(/^~/, () => homedir()))
     }
     return paths

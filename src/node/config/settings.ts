@@ -48,7 +48,7 @@ export const FLEET_DEFAULTS = {
 
 export type FleetRole = keyof typeof FLEET_DEFAULTS
 
-/** The fleet role says what a machine is for (docs/operating/fleet.md). It has nothing to do with the role in its credential, which says what it may do. */
+/** The fleet role is a machine's purpose (docs/operating/fleet.md). Permissions come from the unrelated role in the machine's credential. */
 const FLEET_ROLE = setting<FleetRole | undefined>({
   key: 'node.role',
   env: ['POPULI_NODE_ROLE'],

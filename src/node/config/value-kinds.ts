@@ -19,7 +19,7 @@ import {
 
 export const portKind = integerKind(0, 65_535, 'a whole number from 0 to 65535, where 0 means any free port')
 
-/** The text of an option or variable is also split at spaces, because none of these values can contain one. */
+/** A list whose items cannot contain spaces, so spaces also separate the items in a flag or environment variable. */
 const listOf = (item: ValueKind<string>, max: number, what: string): ValueKind<readonly string[]> =>
   listKind(item, { accepts: `up to ${max} ${what}`, max, splitsAtSpaces: true })
 

@@ -9,13 +9,13 @@ import type { Roles } from '../roles/role-table.ts'
 /** `:id` stands for a task, which is then the first argument of the call. An admin can make such a call for the task of any machine. */
 type Route = `${'GET' | 'POST'} /v1/${string}`
 
-/** The audit log leaves this call out, because it changes nothing or belongs to a task that is recorded. */
+/** Marks a call that is not audited, because the call changes nothing or belongs to a task that is already in the audit log. */
 export const NO_AUDIT = 'no audit'
 
 /** Marks a call's input as a raw byte stream, which may be unbounded. */
 export const BYTES = z.custom<AsyncIterable<Uint8Array>>()
 
-/** Made of names and ids only, so that no token, invite or argument of a command can get into the log. */
+/** An entry of the audit log. It holds only names and ids, never a token, an invite or a command's arguments. */
 export interface AuditEntry<Seen = unknown> {
   /** Such as `task.cancel`. It is a label in `/metrics`, so it must not come from free text. */
   readonly action: string

@@ -34,10 +34,7 @@ const SOCKET_UMASK = 0o177
 const TASK_PATH = /^(\/v1\/tasks\/)([^/]+)(.*)$/
 
 interface ControlServerInit {
-  /**
-   * Open the store of this folder first: its lock, not this socket, decides between two nodes that start at the same
-   * time.
-   */
+  /** The caller must open the store first. The store's lock, not the socket, keeps two nodes from starting in one data directory. */
   readonly dataDir: string
   readonly logger: Logger
   readonly rights: Pick<Rights, 'refusalHere'>

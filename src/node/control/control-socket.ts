@@ -22,7 +22,6 @@ import { CodedError, LIMITS, tryOrUndefined } from '../../base/index.ts'
 
 const SOCKET_NAME = 'control.sock'
 
-/** Only the owner may use the folder. */
 const PRIVATE_MODE = 0o700
 const WRITABLE_BY_OTHERS = 0o022
 
@@ -122,10 +121,7 @@ async function removeStale(path: string, dataDir: string): Promise<void> {
   await rm(path, { force: true })
 }
 
-/**
- * Only a refused connection proves that no process listens. A full queue of connections, for example, means that one
- * does.
- */
+/** False only if the socket is missing or refuses the connection. Other errors, such as a full backlog, count as listening. */
 export function isSocketListening(path: string): Promise<boolean> {
   return new Promise((settle) => {
     const socket = connect(path)

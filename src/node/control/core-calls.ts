@@ -122,7 +122,7 @@ const TASK_CALLS = {
     about: (_, id) => aboutTask(id),
     audit: NO_AUDIT,
   }),
-  /** The task does not wait for this reader: output that was removed meanwhile is reported as `missing`. */
+  /** Streams a task's output. A slow reader does not slow the task: output that was deleted before it was read is reported as `missing`. */
   logs: streamCall({
     route: 'POST /v1/tasks/:id/logs',
     roles: SUBMITTING_ROLES,
@@ -158,12 +158,15 @@ const TASK_CALLS = {
 }
 
 const MESH_CALLS = {
-  /** A node without a vote asks the authority for its state. When it gets no answer, `leader` is undefined. */
+  /** A non-voter asks the leader for the authority's state. If no leader answers, `leader` is undefined. */
   status: call({ route: 'GET /v1/status', roles: ALL, output: statusSchema, audit: NO_AUDIT }),
   nodes: call({ route: 'GET /v1/nodes', roles: ALL, output: nodesSchema, audit: NO_AUDIT }),
   gpus: call({ route: 'GET /v1/gpus', roles: ALL, output: gpusSchema, audit: NO_AUDIT }),
   leases: call({ route: 'GET /v1/leases', roles: ALL, output: leasesSchema, audit: NO_AUDIT }),
-  /** The key is freed when the holder's work has stopped or the lease expires. `force` frees it at once, so two holders may overlap. */
+  /**
+   * Revokes a lease. Its key is freed when the holder's work stops or the lease expires. `force` frees the key at once,
+   * so two holders may overlap.
+   */
   revoke: call({
     route: 'POST /v1/leases/revoke',
     roles: ADMIN,

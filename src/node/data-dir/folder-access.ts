@@ -62,7 +62,7 @@ interface Purpose {
 }
 
 /**
- * Does nothing when there is no such folder.
+ * A missing data directory is not an error. With `isMaking`, its nearest existing parent must be writable.
  * @throws CodedError `store.other_account`, `store.no_access`, `store.read_only`, `store.wrong_kind`
  */
 export function checkDataDirAccess(

@@ -11,9 +11,12 @@ import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { EventSink } from './node-events.ts'
 
 const POLL_MS = 1000
-/** The shortest gap that counts as an absence. Load alone delays timers by less, and a shorter gap breaks no connection. */
+/** The shortest gap between polls that counts as a suspend or stall. Shorter gaps can come from CPU load, and break no connection. */
 const ABSENT_MS_MIN = 5000
-/** How long after an absence failures are attributed to it. By then dead connections are closed and workers have reported on their tasks. */
+/**
+ * For this long after a suspend, failures are blamed on the suspend. By then dead connections are closed and workers
+ * have reported their tasks.
+ */
 const EXPLAINS_MS = 30_000
 
 interface SuspendDetectorInit {

@@ -6,7 +6,7 @@ import { LIMITS, type WorkType, workTypeOf } from '../../base/index.ts'
 import { cancelLatencyMs, isFinal, type TaskChange, type TaskRecord } from '../../task/index.ts'
 import { Histogram } from './metric-family.ts'
 
-/** In seconds. */
+/** The upper bounds of the histogram buckets, in seconds. */
 const GRANT_BOUNDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5]
 const TASK_BOUNDS = [0.1, 0.5, 1, 5, 15, 60, 300, 900, 3600, 4 * 3600, 24 * 3600]
 const CANCEL_BOUNDS = [0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30]

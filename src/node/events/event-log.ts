@@ -156,7 +156,7 @@ export class EventLog implements EventSink {
     }
   }
 
-  /** Resolves when everything recorded so far was handed to the system. Later events stay in memory. */
+  /** Resolves when all events so far have been written to the files, without an fsync. Later events stay in memory. */
   async close(): Promise<void> {
     this.closing.abort()
     for (const lane of this.lanes) {

@@ -27,7 +27,7 @@ const role = z.enum(['admin', 'worker', 'submitter', 'mesh'])
 /** `mesh` grants all roles, and is the only role in version 0.1. */
 type CredentialRole = z.output<typeof role>
 
-/** A date that `Date` can express. */
+/** A timestamp within the range of `Date`. */
 const unixMsSchema = z.number().int().nonnegative().max(8.64e15)
 
 const statement = z.object({

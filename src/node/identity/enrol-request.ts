@@ -73,7 +73,7 @@ export function hashEnrolRequest(request: EnrolRequest): Uint8Array {
   return Uint8Array.from(createHash('sha256').update(transcriptOf(request)).digest())
 }
 
-/** The bytes of all fields. They are encoded as an array, so that their order is fixed here. */
+/** The bytes that both proofs cover. The fields are encoded as an array, so that their order is fixed. */
 function transcriptOf(request: Unproved): Uint8Array {
   const { version, inviteId, scopeId, peerId, nodeId, nonce, addresses } = request
   return encode([version, inviteId, scopeId, peerId, nodeId, nonce, addresses])

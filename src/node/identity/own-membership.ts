@@ -73,8 +73,8 @@ export async function checkOwnInvite(dataDir: string, text: string, proxy?: stri
 }
 
 /**
- * Peers do not talk to an expelled machine, so it has to ask. The mesh reports an expulsion before it checks the invite's secret, so a
- * request without the secret finds out with no side effects.
+ * Asks the inviting machine over HTTP, because peers refuse connections from an expelled machine. The request omits the invite's secret,
+ * so it cannot consume the invite. The mesh reports an expulsion before it checks the secret.
  */
 async function isExpelled(
   { key, nodeId }: Identity,

@@ -1,6 +1,6 @@
 /**
- * Signs the results of tasks for legacy clients, which expect an Ed25519 signature over a bare digest.
- * Such a digest could belong to anything, so the key is derived from the node's key and is not that key itself.
+ * Signs task results for legacy clients, which expect an Ed25519 signature over a bare digest. A bare digest does not name its purpose,
+ * so the signature could be misused elsewhere. A separate key is therefore derived from the node's key.
  */
 
 import { createHmac, type KeyObject, sign } from 'node:crypto'

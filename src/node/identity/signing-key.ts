@@ -59,7 +59,7 @@ export class SigningKey {
     return new SigningKey(seed)
   }
 
-  /** 64 bytes. */
+  /** Returns a 64-byte signature. */
   sign(purpose: Purpose, message: Uint8Array): Uint8Array {
     return Uint8Array.from(ed25519Sign(null, forPurpose(purpose, message), this.#key))
   }

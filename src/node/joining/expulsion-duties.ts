@@ -17,7 +17,7 @@ import { loadSavedItems, type MetaStore } from '../../store/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 
 const COMMIT_DEADLINE_MS = 5000
-/** Per tick; the remaining commands are sent on later ticks. */
+/** The most commands that one tick proposes. The rest wait for later ticks. */
 const COMMANDS_MAX = 32
 /** Store key of the invalidated invites. They are persisted because this node may restart before a leader consumes them. */
 const KEY = 'ended-invites'
@@ -87,7 +87,7 @@ export class ExpulsionDuties {
    */
   refuseEnded(command: ClientCommand): void {
     if (command.type !== 'roster.admit' || !this.hasEnded(command.inviteId)) return
-    // Existing roster entries pass, because the leader consumes invalidated invites by readmitting one.
+    // Allow a machine that is already in the roster, because the leader consumes an invalidated invite by readmitting itself.
     if (this.init.machine.rosterEntry(command.entry.peer) === undefined)
       throw new CodedError('enrol.invite_used')
   }

@@ -53,7 +53,7 @@ interface Shown {
 
 export class ShownInvite implements WordsHandler {
   private readonly init: ShownInviteInit
-  /** The latest invite. Only one has words at a time, because a joining machine cannot say which invite its words are for. */
+  /** The latest invite. Only one invite has words at a time, because a joining machine cannot say which invite its words are for. */
   private shown: Shown | undefined
   private stopDiscovery: () => void = () => undefined
 

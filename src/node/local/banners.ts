@@ -9,7 +9,7 @@ import type { GpuView } from '../control/views/gpu-view.ts'
 import type { BannerView, NodeView, StatusView } from '../control/views/node-view.ts'
 import type { OrderView } from '../control/views/order-view.ts'
 
-/** An order reaches a connected node within a second. */
+/** An unconfirmed admin order counts as a problem after this time. Normally an order reaches a connected node within a second. */
 const CONFIRMED_WITHIN_MS = 10_000
 
 type MeshMachineView = NodeView & { readonly gpus: readonly GpuView[] }

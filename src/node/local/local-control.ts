@@ -84,7 +84,7 @@ import {
 } from './views.ts'
 import { warningsOf } from './warnings.ts'
 
-/** Ends a terminal task or a task with files when its reader disconnects, unless it was left open or this node is restarting. */
+/** Ends a task when its reader disconnects. A task with a terminal or files survives if it was left open or this node is restarting. */
 class TaskReaders {
   private readonly leftOpen = new Set<TaskId>()
 
@@ -109,7 +109,7 @@ class TaskReaders {
   }
 }
 
-/** Longer than an election, and short enough for a person who waits. */
+/** The timeout for requests to the leader: longer than an election, and short enough for an interactive command. */
 const VIEW_DEADLINE_MS = 2000
 
 /** If the GPU driver takes longer than this, the last probe result is shown. */

@@ -49,7 +49,7 @@ export class StreamRouter implements Pick<ByteStreams, 'open'> {
   }
 }
 
-/** The other side closes the stream when it has read the answer. */
+/** Sends the status byte `answer` and half-closes the stream. The peer closes its side after reading the byte. */
 export function refuseStream(stream: Duplex, answer: number): void {
   ignoreStreamErrors(stream).resume()
   if (!stream.destroyed) stream.end(Buffer.of(answer))

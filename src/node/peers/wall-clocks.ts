@@ -57,7 +57,7 @@ export class WallClocks {
     this.cancelAsking?.()
   }
 
-  /** Negative: the peer's clock is behind. 0: there is no relevant difference, or none is known. */
+  /** How far the peer's wall clock is ahead of this machine's; negative if behind. 0 if the skew is negligible or unknown. */
   aheadMs(peer: PeerId): number {
     const { clock } = this.init
     const offset = this.offsets.get(peer)

@@ -21,7 +21,10 @@ function listensOn({ peerOn, peerHost }: Listened, { name, addresses }: OwnInter
 const unusedOverlays = (config: Listened): readonly OwnInterface[] =>
   ownInterfaces().filter((one) => one.kind === 'overlay' && !listensOn(config, one))
 
-/** The addresses on which the node would listen if its overlays were allowed. Peers store them in advance, since they may be disconnected by then. */
+/**
+ * This node's addresses on overlays that are not allowed yet. Peers store them in advance, as they may be
+ * disconnected when an overlay is allowed.
+ */
 export function unusedAddresses(config: Listened): readonly string[] {
   if (config.peerPort === 0) return []
   return unusedOverlays(config)
@@ -102,7 +105,7 @@ export class AllowedNetworks {
       if (others.length === 0) return []
       const names = others.map(({ nodeId }) => nodeId)
       const node = self?.nodeId ?? ''
-      // For a laptop, suggest the peers first, since it joins untrusted networks, then the laptop, since the peers may be unreachable.
+      // A laptop joins untrusted networks, so prefer that its peers listen. Name the laptop too, in case the peers are unreachable.
       const where = self?.record?.laptop === true ? `${names.join(', ')}, or else on ${node}` : node
       const details = { node, where, others: names.join(', '), interface: overlay.name }
       const isOptional =
@@ -161,7 +164,7 @@ export class AllowedNetworks {
   }
 }
 
-/** `peer.on` takes the place of `peer.host` and `facade.host`, so it has to contain their address. */
+/** The listen address to copy into `peer.on`, because setting `peer.on` disables `peer.host` and `facade.host`. */
 function hostsToKeep({ peerHost, facadeHost }: WholeConfig): readonly string[] {
   if (isLoopback(facadeHost) || facadeHost === peerHost) return isLoopback(peerHost) ? [] : [peerHost]
   throw new CodedError('config.invalid', {

@@ -12,7 +12,7 @@ import { ADMIN } from '../roles/role-table.ts'
 import type { Transport } from '../transport/ports.ts'
 import { type SwitchOrder, switchOrderSchema } from './switches.ts'
 
-/** A machine that takes longer is reported as `away`, but still applies the order on receipt. */
+/** A machine that does not answer within this time is reported as `away`, but still applies the order on receipt. */
 const TIMEOUT_MS = 5000
 
 /** Returns the newest order that the responder knows. */

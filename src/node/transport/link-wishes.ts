@@ -8,7 +8,7 @@ import type { Scheduler, StopTimer, Transport } from './ports.ts'
 
 /** How soon a change of the Raft group or of a task is noticed. A message sent before then dials on demand. */
 const POLL_MS = 1000
-/** This spans several polls, so that one missed poll closes no connection. */
+/** How long one poll keeps a connection open. It spans several polls, so that one missed poll closes no connection. */
 const WANTED_MS = 5 * POLL_MS
 
 interface RequiredConnectionsInit {

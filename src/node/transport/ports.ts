@@ -13,7 +13,7 @@ export interface Transport {
   connectedPeers(): readonly PeerId[]
   /** Messages arrive in order per peer and protocol. A message is lost only together with the connection. */
   send(peer: PeerId, protocol: Protocol, message: Uint8Array): SendResult
-  /** The sender may continue when the returned promise has settled. This is the back-pressure. */
+  /** A handler applies backpressure by returning a promise: the sender continues only after the promise has settled. */
   onMessage(protocol: Protocol, handler: (from: PeerId, message: Uint8Array) => void | Promise<void>): void
   /**
    * The peers to stay connected to; replaces the earlier list. Before the first call the node stays connected to all

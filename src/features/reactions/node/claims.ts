@@ -16,13 +16,13 @@ const ANSWER_MS_MAX = 2000
 const ASK_AGAIN_MS = 250
 /** The time that a machine needs to reconnect to the others after being offline. */
 const RECONNECT_MS = 15_000
-/** Two events that look alike count as one within this time. */
+/** Events without a unique id count as duplicates if they have the same key within this time. */
 const ALIKE_MS = 60_000
 
 export const claimSchema = z.object({
   key: z.string().max(DIGEST_CHARS),
   isUnique: z.boolean(),
-  /** A machine that is skipped because it has just stopped responding. It still asks this machine, so only one of the two wins. */
+  /** A submitter that has just stopped responding, and is not asked for the claim. If alive, it asks this machine, so only one of the two wins. */
   silent: z.string().nullish(),
 })
 export type Claim = z.infer<typeof claimSchema>
@@ -64,7 +64,7 @@ export class Claims {
     this.retryUntil = this.init.scheduler.now() + RECONNECT_MS
   }
 
-  /** Never rejects. */
+  /** Resolves to whether every machine with rules has granted the claim to this machine. Never rejects. */
   readonly wins = async (claim: Claim): Promise<boolean> => {
     const { self, rivals } = this.init
     for (const peer of [self, ...rivals(claim.silent)].sort())

@@ -26,7 +26,7 @@ interface RuleActionRunnerInit {
 }
 
 export class RuleActionRunner {
-  /** `failed` counts speech, commands and orders. */
+  /** Outcomes per rule. `failed` counts the `speak`, `run`, `drain` and `quarantine` actions that failed. */
   readonly tally = new OutcomeTally([...RULE_OUTCOMES, 'failed'])
   private readonly init: RuleActionRunnerInit
   /** Actions run one at a time, in the order of the rules' priorities. */
@@ -77,7 +77,7 @@ export class RuleActionRunner {
         .catch((thrown: unknown) => void this.failure(rule.name, thrown))
   }
 
-  /** Channels with the same destination share a claim, whatever their names. Desktop channels need none, because each machine has its own. */
+  /** Channels with the same destination share a claim, whatever their names. Desktop channels need no claim: each machine has its own desktop. */
   private async post(
     channels: readonly Channel[],
     message: Omit<Notification, 'channel'> & { claim: Claim },
@@ -144,7 +144,7 @@ export class RuleActionRunner {
         accepts: 'an event about a machine, from that machine or from an admin',
       })
     const field = act.type === 'drain' ? 'maintenance' : 'quarantine'
-    // A new order would replace the reason and the deadline of one that a person has given.
+    // Keep an existing order, because a new order would overwrite the reason and deadline that a person has set.
     const isInForce = (await control.orders()).some(
       (order) => order.node === node && order.field === field && order.on && order.untilUnixMs === undefined,
     )

@@ -45,7 +45,7 @@ function send(channel: Channel, message: Message, signal: AbortSignal): Promise<
   const { text } = message
   switch (channel.type) {
     case 'webhook':
-      // Slack reads `text`, Gotify `message` and Discord `content`, in which a task's name must not ping anybody.
+      // Slack reads `text`, Gotify `message` and Discord `content`. `allowed_mentions` stops a task name from pinging Discord users.
       return post(
         channel,
         { ...message, title: TITLE, message: text, content: text, allowed_mentions: { parse: [] } },
@@ -73,7 +73,7 @@ async function showOnDesktop(channel: Channel, message: Message, signal: AbortSi
 export const NO_DESKTOP =
   'the node runs outside the desktop session of this Mac, so macOS may show none of its notifications; use a channel of the type ntfy, webhook or command'
 
-/** The text is an argument of the script, so nothing in it is run. */
+/** The message is passed as an argument, so it is never interpreted as AppleScript. */
 const APPLE_SCRIPT = ['on run argv', `display notification (item 1 of argv) with title "${TITLE}"`, 'end run']
 
 function desktopCommand(text: string): readonly [string, ...string[]] {
@@ -164,7 +164,7 @@ function withoutSecrets(text: string, to: Extract<Channel, { url: string }>): st
     .toWellFormed()
 }
 
-/** Only the code, because the message of the error may contain the address. */
+/** Describes a network error by its code alone, because the error message may contain the secret URL. */
 function networkProblem(thrown: unknown): string {
   const code = thrown instanceof Error && 'code' in thrown ? String(thrown.code) : undefined
   if (code !== undefined && /CERT|LEAF_SIGNATURE/.test(code))
@@ -203,7 +203,7 @@ function execute(
       if (code === 0) resolve()
       else fail(`${program} has ended with ${killedBy ?? `exit code ${code}`}`)
     })
-    // A command need not read its input.
+    // Ignore write errors, because the command may exit without reading its standard input.
     child.stdin.on('error', () => undefined).end(`${message.text}\n`)
   })
 }

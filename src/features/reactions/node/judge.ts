@@ -180,7 +180,7 @@ export class RuleJudge {
   private cameBack({ type }: RuleEvent, now: number): void {
     if (type === 'node:slept') this.settledUnixMs = now + SETTLE_MS
     for (const [key, wait] of this.waits) {
-      // After a restart, only `member:*` faults still get an event that ends them.
+      // After a restart, no event would ever end a pending fault other than `member:*`, so drop the fault.
       if (type === 'node:started' && !wait.news.type.startsWith('member:')) this.waits.delete(key)
       wait.dueUnixMs = Math.max(wait.dueUnixMs, now + SETTLE_MS)
     }
@@ -240,7 +240,7 @@ export class RuleJudge {
     if (causes.includes(rule.name) || causes.length >= LIMITS.ruleChainMax) return 'recursion'
     const key = keyOf(rule, event.type, event)
     const last = this.cooldowns.get(key)
-    // The clock may have been set back.
+    // Compare the absolute difference, because the wall clock may have been set back.
     if (last !== undefined && Math.abs(now - last) < rule.cooldownMs) return 'cooldown'
     const outcome = rule.watch ? 'watched' : this.admit(rule, now)
     if (outcome === 'muted' || outcome === 'flood') {
@@ -270,7 +270,10 @@ export class RuleJudge {
   }
 }
 
-/** Whether the array's end event replaces that of an array member. Not for rules that act, or that filter by machine, reason or array member. */
+/**
+ * Whether to skip an array member's end because the whole array's end is reported. False for rules that act, or
+ * filter by machine, reason or member.
+ */
 function isReportedByArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: RuleEvent): boolean {
   if (detail['arrayIndex'] === undefined || !TASK_ENDS.includes(type) || type === 'task:fallback')
     return false

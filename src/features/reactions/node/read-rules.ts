@@ -36,7 +36,7 @@ const ACTIONS = ['notify', 'speak', 'run', 'drain', 'quarantine']
 const SOME_ACTION = 'a table such as { notify = "phone" }'
 const PRIORITY_MAX = 1000
 
-/** Keys that apply to some events only. */
+/** For each key that is limited to certain events, the event types that support the key. */
 const NEEDS = {
   task: [...TASK_ENDS, ...SCHEDULE_ENDS],
   ranLongerThan: TASK_ENDS,

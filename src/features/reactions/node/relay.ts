@@ -28,7 +28,10 @@ import {
   TASK_ENDS,
 } from './rule-event.ts'
 
-/** A connected submitter fetches a result within this time. It then reports the task's end itself, because only it knows the task's name. */
+/**
+ * How long the worker waits before it reports a task's end. A connected submitter fetches the result sooner and
+ * reports the end with the task's name.
+ */
 const SUBMITTER_MS = 400
 const AGAIN_MS = 5000
 /** The event details that may leave this machine. Other details may quote a command, or name a program of the machine's owner. */

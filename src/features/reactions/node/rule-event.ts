@@ -63,7 +63,7 @@ export const isFault = (type: string): boolean => Object.hasOwn(END_EVENTS_BY_FA
 /** A connectivity fault, which a machine also observes when it is itself asleep or offline. */
 export const isConnectivityFault = (type: string): boolean => isFault(type) && type !== 'gpu:withheld'
 
-/** What the event is about: the machine, plus the GPU or task name. Cooldowns and faults are tracked per subject. */
+/** The event's subject: the machine, plus the GPU or task name. Cooldowns and faults are tracked per subject. */
 export function subjectOf({ type, node, reason, detail }: RuleEvent): string {
   // The result is part of the subject, so that the cooldown of a successful run cannot hide a failed run.
   if (SCHEDULE_ENDS.includes(type)) return `${detail['schedule']} ${reason}`
@@ -83,7 +83,7 @@ export function identityOf(event: RuleEvent): { readonly key: string; readonly i
 
 const ORDER_BY_RULE = 'by rule: '
 
-/** The reason of an order carries the rules that led to it, so that every machine knows them. */
+/** Encodes the chain of rules in an admin order's reason, so that every machine knows which rules caused the order. */
 export const orderReasonOf = (causes: readonly string[]): string => ORDER_BY_RULE + causes.join(' ')
 
 /** The chain of rules that caused the event, earliest first. */

@@ -27,7 +27,7 @@ export interface Rule {
   readonly id: string
   readonly name: string
   readonly on: readonly EventType[]
-  /** Each of these three lists allows everything when it is empty. */
+  /** `nodes`, `tasks` and `reasons` are filters. An empty filter matches everything. */
   readonly nodes: readonly string[]
   readonly tasks: readonly string[]
   readonly reasons: readonly string[]

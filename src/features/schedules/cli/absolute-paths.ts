@@ -1,7 +1,7 @@
 /** Finds absolute paths in a schedule, whose command may run on machines with different folders (ADR 0067). */
 import type { ScheduleInput } from '../spec.ts'
 
-/** Skips system folders, which are the same on every machine, and a slash after a closing quote, which only continues a word. */
+/** Matches an absolute path. Excludes system folders, which every machine has, and a slash after a closing quote, which only continues a word. */
 const ABSOLUTE =
   /(?<=(?:^|[\s=<>(|;&])["']?)\/(?!(?:bin|dev|etc|proc|sbin|sys|tmp|usr)(?![\w.-]))[\p{L}\p{N}_][^\s"';]*/gu
 

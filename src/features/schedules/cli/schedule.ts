@@ -92,7 +92,7 @@ function addAdd(cli: Cli, group: Command): void {
   addScheduleOptions(cli, command)
 }
 
-/** These mistakes would otherwise show only at the first due time. */
+/** Refuses shell syntax without a shell, and absolute paths without `--on`. Otherwise the mistake would show only in the first run. */
 function refuseWhatWouldFail(settings: ScheduleInput, { on, absolutePaths = false }: ScheduleOptions): void {
   if (needsShell(settings.argv))
     throw new CodedError('schedule.needs_shell', { command: wrapInShell(settings.argv) })

@@ -29,7 +29,7 @@ export class Anchors {
     this.context = context
   }
 
-  /** A new leader does not know which copies the machines have. */
+  /** Clears the cached state when leadership changes, because a new leader does not know which copies the machines have. */
   forget(): void {
     this.confirmed.clear()
     this.told.clear()
@@ -96,7 +96,7 @@ export class Anchors {
     }
   }
 
-  /** The next step towards recording the anchor's oldest run that the log lacks. */
+  /** Returns the step that logs the anchor's oldest unrecorded run, or first the due times that were missed before that run. */
   private reportOf(row: Schedule, peer: PeerId, { runs }: AnchorRunsReport): ScheduleStep | undefined {
     const { name, versions, doneUntilUnixMs: done } = row
     const from = Math.max(lastDueRunOf(row), versions.at(-1)?.atUnixMs ?? 0)

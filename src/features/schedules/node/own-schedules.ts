@@ -110,7 +110,7 @@ export class OwnSchedules {
     return dueUnixMs <= this.lastRunOf(schedule)
   }
 
-  /** The due time is saved separately, because the journal drops old tasks. */
+  /** Saves that a run has begun for this due time. The journal is not enough, because it drops old tasks. */
   ran(schedule: string, dueUnixMs: UnixMs): void {
     this.ranUntil.set(schedule, dueUnixMs)
     for (const known of this.ranUntil.keys()) if (!this.has(known)) this.ranUntil.delete(known)
@@ -120,7 +120,7 @@ export class OwnSchedules {
       .catch((err: unknown) => logger.warn({ err, schedule }, 'the last due time could not be saved'))
   }
 
-  /** Ignores a time far in the future, left by a wrong clock that was later corrected, because it would block all runs. */
+  /** The last due time that ran here. A time far in the future comes from a wrong clock and would block all runs, so it counts as 0. */
   private lastRunOf(schedule: string): number {
     const last = this.ranUntil.get(schedule) ?? 0
     return last > this.context.clock.wall() + LIMITS.scheduleClocksApartMsMax ? 0 : last

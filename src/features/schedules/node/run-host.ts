@@ -92,7 +92,7 @@ export class RunHost {
     return this.context.node.submitter.unfinished().some(({ task }) => task.record.schedule?.name === name)
   }
 
-  /** A bound run has no lease, so only this machine can prevent an overlapping run. */
+  /** Whether an unfinished run here may execute without a lease. In that case only this machine can prevent an overlapping run. */
   private hasBoundRun(name: string): boolean {
     const unfinished = this.context.node.submitter.unfinished()
     return unfinished.some(

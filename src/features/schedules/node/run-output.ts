@@ -19,7 +19,7 @@ import { runsOf } from './schedule-views.ts'
 
 const REQUEST_TIMEOUT_MS = 10_000
 const FOLLOW_EVERY_MS = 250
-/** An answer has to fit into one message, even if the command printed single bytes. */
+/** The most output events per response, so that the response fits into one message even if the command printed single bytes. */
 const PIECES_MAX = 4096
 
 const questionSchema = z.object({ taskId: z.string(), tail: logRequestSchema.shape.tail })

@@ -26,7 +26,7 @@ function placementInputOf(
   { name, settings, author, exclude }: RunToPlace,
 ): Parameters<typeof place> {
   const { on, demand = {}, policy } = settings
-  // The leader places a run again when its machine is lost.
+  // A run without `--on` counts as movable, because the leader places it again when its machine is lost.
   const fallback = on === undefined ? 'local' : 'none'
   const about = { taskId: taskIds.newTaskId(), on, demand, fallback, work: buildTaskWork(settings) } as const
   const task = node.queue.applyFilters(placementTaskOf(node.queue.withGpuKind(about)))

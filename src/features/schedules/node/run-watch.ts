@@ -20,7 +20,7 @@ import type { ScheduleContext } from './schedule-context.ts'
 import { parseScheduleText } from './schedule-text.ts'
 
 const REQUEST_TIMEOUT_MS = 2000
-/** A machine that had a lease may have the result. It gets this long to connect, so that the run is not repeated needlessly. */
+/** How long the leader waits for an unresponsive machine that had a lease. The machine may have the result, which saves repeating the run. */
 const RESULT_TIMEOUT_MS = 5000
 /** A machine that gave the run up is tried again with exponential backoff. */
 const BACKOFF_MS_MIN = 1000

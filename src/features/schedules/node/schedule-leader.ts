@@ -25,7 +25,7 @@ import { RunWatch } from './run-watch.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { type ParsedSchedule, parseScheduleText } from './schedule-text.ts'
 
-/** Longer than the time between two ticks. */
+/** A due time this close gets its own timer. The value must exceed the interval between two ticks. */
 const TIMER_AHEAD_MS = 1000
 
 /** The leader's in-memory state for one schedule. */
@@ -153,7 +153,7 @@ export class ScheduleLeader {
     return !(reading instanceof CodedError) && this.isDue(row, reading, tracked, this.context.clock.wall())
   }
 
-  /** Also sets a timer if the schedule is due soon. */
+  /** Whether a due time has passed. Also sets a timer if the schedule is due soon. */
   private isDue(row: Schedule, { timetable }: ParsedSchedule, tracked: Tracked, now: UnixMs): boolean {
     if (tracked.next?.of !== row) tracked.next = { of: row, dueUnixMs: timetable.next(row.doneUntilUnixMs) }
     const leftMs = tracked.next.dueUnixMs - now

@@ -43,7 +43,7 @@ type Draft = Extract<ScheduleRequest, { does: 'add' | 'plan' }>
 export class ScheduleRequests {
   private readonly context: ScheduleContext
   private noLeaderSince: UnixMs | undefined
-  /** The result of the last `catchUp`. */
+  /** Whether the last `catchUp` reached no leader. */
   private isLeaderless = false
 
   private readonly own: Pick<OwnSchedules, 'withOwnRuns'>

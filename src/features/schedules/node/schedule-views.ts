@@ -145,7 +145,7 @@ function settingsView(settings: ScheduleSettings): NonNullable<ScheduleView['set
 const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>
   place !== undefined && node.authority.machine.leaseOf(leaseKeyOfRun(place)) !== undefined
 
-/** The run does not count as running if an admin order has ended the command and bars the anchor from restarting it. */
+/** Whether the open run executes on the anchor. False if an admin order has ended the command and bars the anchor from restarting it. */
 function runsAtAnchor({ node }: ScheduleContext, row: Schedule): boolean {
   const anchor = node.queue.members().find(({ peer }) => peer === row.anchor)
   const isBarred = anchor?.runningTasks === 0 && anchor.barredBy !== undefined

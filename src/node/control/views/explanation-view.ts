@@ -7,7 +7,7 @@ const verdictSchema = z.object({
   eligible: z.boolean(),
   /** Codes of the reason vocabulary. */
   reasons: list(text),
-  /** What would have to change for the node to take the task: one clause per rejection reason. */
+  /** The changes that would let the node take the task: one clause per rejection reason. */
   conditions: list(text),
   /** Penalty points of an eligible node; lower is better. One point equals one running task. */
   score: absent(z.object({ load: number, link: number, fit: number, owner: number })),
@@ -17,7 +17,7 @@ export type NodeVerdictView = z.infer<typeof verdictSchema>
 export const explanationSchema = z.object({
   /** The task's status and its cause, in one sentence. Absent when no task was submitted. */
   now: absent(text),
-  /** How many waiting tasks come before this one. Absent when it does not wait. */
+  /** The number of tasks ahead in the queue. Absent if the task is not queued. */
   ahead: absent(number),
   /** Where the task would be placed now; `none`: nowhere. */
   surface: z.enum(['local', 'lan', 'overlay', 'cloud', 'none']),

@@ -27,7 +27,7 @@ export const gpuSchema = z.object({
   state: text,
   /** Why the device takes no work, as a reason code. Absent when it is available. */
   reason: absent(text),
-  /** What occupies the GPU: a task, or a program's pid and name, such as `4242 blender`. */
+  /** The GPU's current user: a task, or a program's pid and name, such as `4242 blender`. */
   heldBy: absent(text),
   /** True if `heldBy` is one of the owner's programs and uses less memory than `gpu.desktopMib`. */
   isHolderSmall: z.boolean().optional(),

@@ -170,7 +170,7 @@ export const nodeSchema = z.object({
   link: absent(linkSchema),
   orders: nodeOrdersSchema,
   gpusWithheld,
-  /** How far its wall clock is ahead of the answering node's; negative: behind. Absent where they agree, or nothing is known. */
+  /** How far the listed node's wall clock is ahead of the answering node's; negative: behind. Absent if there is no known skew. */
   clockAheadMs: number.optional(),
   /** Why leases cannot rely on the node's boot clock: `wsl`, configured as `unreliable`, or observed to run `behind` or `ahead`. */
   unreliableClock: text.optional(),

@@ -7,7 +7,7 @@ const field = z.enum(['quarantine', 'maintenance', 'retire', 'freeze'])
 
 export const orderSchema = z.object({
   node: nodeIdField,
-  /** `expel` has a call of its own. */
+  /** Includes `expel`, which is issued through the `expel` call and not through `order`. */
   field: z.enum([...field.options, 'expel']),
   /** `false`: the order lifts an earlier one. */
   on: z.boolean(),

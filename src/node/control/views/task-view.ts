@@ -223,7 +223,7 @@ const stateFields = {
 
 export const taskDetailSchema = taskSchema.extend({
   history: list(z.object(stateFields)),
-  /** The five states of a run that the contract names. */
+  /** The task's history in the five run states of the legacy HTTP contract. */
   runs: list(
     z.object({
       state: z.enum(['start', 'cancel_requested', 'cancelled', 'complete', 'error']),
@@ -296,7 +296,7 @@ export type RunEvent = z.infer<typeof runEventSchema> | OutputEvent
 export const logEventSchema = z.object({
   type: z.literal('missing'),
   bytes: count,
-  /** See `tellsPosition`. */
+  /** The byte offset at which the output starts. Sent if the request has `tellsPosition`. */
   position: optional(count),
   /** Set when the worker answers: the unreachable machine to which it has already sent the missing bytes. */
   keptOn: optional(nodeIdField),
@@ -372,7 +372,10 @@ export const runRequestSchema = z.object({
   sessionGpus: optional(z.object({ prefix: text, max: count })),
   /** The command is ended after running for this long. */
   timeoutMs: absent(z.int().positive().max(LIMITS.commandTimeoutMsMax)),
-  /** When the chosen node cannot finish the task: `local` runs it here, `none` lets it fail, `wait` waits for that node. Without it, the task may be bound. */
+  /**
+   * If the chosen node cannot finish the task: `local` runs it here, `none` fails it, `wait` waits. If absent, the task
+   * may be bound to its node.
+   */
   fallback: optional(fallback),
   /** `submit` answers only when the task has started or has to wait, so that the answer says which machines it needs. */
   awaitsStart: optional(z.boolean()),
@@ -392,7 +395,7 @@ export const runRequestSchema = z.object({
       .readonly(),
   ),
   array: optional(arraySchema),
-  /** Standard input follows in a call of its own. Only for `run`. */
+  /** The caller will stream standard input through the separate `input` call. Only for `run`. */
   input: optional(z.boolean()),
   /** Runs the command in the folder and environment of another task. The value is `execution` from that task's detailed view. */
   inside: optional(text.max(LIMITS.idBytesMax)),

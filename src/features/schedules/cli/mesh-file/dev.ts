@@ -59,7 +59,7 @@ function prepareFolder(
     )
       throw new CodedError('dev.foreign_folder', { path: dataDir })
     mkdirSync(dataDir, { recursive: true, mode: PRIVATE })
-    // Written before any private key exists. The project's own .gitignore cannot override it.
+    // Make git ignore the folder before any private key exists. The project's own .gitignore cannot override this file.
     replaceFile({ path: join(around, '.gitignore'), mode: 0o644 }, Buffer.from('*\n'))
     for (const name of schedules.flatMap(({ settings }) => settings.demand?.resources?.paths ?? [])) {
       if (paths.has(name)) continue
@@ -103,7 +103,7 @@ async function secretsHere(
   return { on: undefined, secrets: undefined }
 }
 
-/** This machine stands in for all others. `lateMs` is 0, so that a manually resumed schedule does not catch up after a restart. */
+/** Adapts a schedule to run on the dev node alone. `lateMs` is 0, so that a manually resumed schedule does not catch up after a restart. */
 async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedSchedule> {
   const { name } = wanted
   const asked = wanted.settings.demand?.resources ?? {}
