@@ -28,15 +28,15 @@ export type PageRight = (typeof PAGE_RIGHTS)[number]
 const rights = list(z.enum(PAGE_RIGHTS))
 
 /** How a browser reaches the dashboard. If neither field is set, it uses loopback. */
-const waySchema = z.object({
+const accessRouteSchema = z.object({
   /** The interface of an overlay network. */
   on: optional(text.max(LIMITS.idBytesMax)),
   /** The address of a tunnel or proxy that leads to the page's port on loopback. */
   via: optional(z.url({ protocol: /^https$/ }).max(LIMITS.addressBytesMax)),
 })
-export type PageAccessRoute = z.infer<typeof waySchema>
+export type PageAccessRoute = z.infer<typeof accessRouteSchema>
 
-const pageLinkRequestSchema = waySchema.extend({
+const pageLinkRequestSchema = accessRouteSchema.extend({
   /** Absent: all rights. */
   may: optional(rights),
   /** Defaults to the previously used port. */
@@ -55,7 +55,7 @@ const pageLinkSchema = z.object({
 })
 export type PageLinkView = z.infer<typeof pageLinkSchema>
 
-export const browserSchema = waySchema.extend({
+export const browserSchema = accessRouteSchema.extend({
   id: count,
   /** Such as `Firefox on Android`. */
   name: text,

@@ -67,10 +67,10 @@ function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Read
         if (name === '' || name.length > LIMITS.modelNameCharsMax)
           return new Refused('a name is empty or too long')
         const value = kind.read(written)
-        const advice =
-          value instanceof Refused && value.why === undefined ? '; write a name with a dot in quotes' : ''
-        if (value instanceof Refused)
+        if (value instanceof Refused) {
+          const advice = value.why === undefined ? '; write a name with a dot in quotes' : ''
           return new Refused(`${name} needs ${describeAcceptedValues(kind, value)}${advice}`)
+        }
         values.set(name, value)
       }
       return Object.fromEntries(values)

@@ -1,6 +1,6 @@
 /** The tables `[models.start.NAME]`: model servers that the node starts on demand. */
 
-import { GPU_KINDS, type GpuKind, LIMITS, MiB } from '../../base/index.ts'
+import { GPU_KINDS, type GpuKind, LIMITS, MiB, tryOrUndefined } from '../../base/index.ts'
 import {
   describeAcceptedValues,
   durationKind,
@@ -174,18 +174,10 @@ const serverKind = tableKind(
 export const startTableKind: ValueKind<StartTable> = {
   accepts: serverKind.accepts,
   read: (given) => {
-    const table = typeof given === 'string' ? fromJson(given) : given
+    const table = typeof given === 'string' ? tryOrUndefined((): unknown => JSON.parse(given)) : given
     const server = serverKind.read(table)
     return server instanceof Refused ? server : (table as StartTable)
   },
-}
-
-function fromJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
 }
 
 export const parseStartedModel = (name: string, table: StartTable): StartedModel => ({

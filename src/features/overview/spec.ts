@@ -24,13 +24,6 @@ import {
 } from '../../node/control/index.ts'
 import { ADMIN, ALL } from '../../node/roles/index.ts'
 
-const busyGpuSchema = gpuSchema.extend({
-  /** Absent where only the record of the machine is known. */
-  hour: optional(gpuHourSchema),
-})
-
-const loadShape = nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape
-
 const spaceSchema = z.object({ bytes: number, freeBytes: number })
 
 const usageSchema = z.object({
@@ -42,6 +35,15 @@ const usageSchema = z.object({
   disk: absent(spaceSchema),
 })
 export type UsageView = z.infer<typeof usageSchema>
+
+/** The fields that a machine reports and the overview passes on unchanged. */
+const loadShape = {
+  ...nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape,
+  /** `hour` is absent if only the machine's gossiped record is known. */
+  gpus: list(gpuSchema.extend({ hour: optional(gpuHourSchema) })),
+  /** Absent for a machine that has not reported, or has an older version. */
+  usage: optional(usageSchema),
+}
 
 const waitsSchema = z.object({
   /** How many tasks of the same submitter come before it. */
@@ -72,8 +74,6 @@ const reportedTaskSchema = z.object({ ...taskShape, createdAgoMs: count, inState
 /** One machine's report to another. Times are ages, because their clocks may differ. */
 export const overviewPartSchema = z.object({
   ...loadShape,
-  gpus: list(busyGpuSchema),
-  usage: optional(usageSchema),
   tasks: list(reportedTaskSchema),
   /** Tasks that have ended lately, the newest first. */
   ended: list(reportedTaskSchema),
@@ -94,9 +94,6 @@ export type OverviewPart = z.infer<typeof overviewPartSchema>
 
 const machineSchema = nodeSchema.extend({
   ...loadShape,
-  gpus: list(busyGpuSchema),
-  /** Absent for a machine that has not reported, or has an older version. */
-  usage: optional(usageSchema),
   /** The source of the machine's GPUs and tasks. */
   figures: z.object({
     /** `told` is the machine's own report. `record` is its gossiped record, which has no load and no tasks. */

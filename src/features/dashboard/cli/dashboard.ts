@@ -88,7 +88,7 @@ async function open(cli: Cli, { link, on, via, may, port }: Options): Promise<vo
     request = { may: request.may }
   }
   const made = await client.pageLink(request)
-  const picture = isForHere || !io.stdout.isTerminal ? '' : await codeToScan(made.link)
+  const picture = isForHere || !io.stdout.isTerminal ? '' : await renderQrCode(made.link)
   await cli.answer(made, () => `${picture}${made.link}\n`)
   if (!cli.json) await cli.say(advice(made, request))
 }
@@ -102,7 +102,7 @@ function advice({ port }: PageLinkView, { on, via }: PageLinkRequest): string {
 }
 
 /** Renders a QR code with explicit colours, because many cameras cannot read an inverted one. */
-async function codeToScan(link: string): Promise<string> {
+async function renderQrCode(link: string): Promise<string> {
   const { renderUnicodeCompact } = await import('uqr')
   const lines = renderUnicodeCompact(link, { border: 2 }).split('\n')
   return lines.map((line) => `\u001b[97;40m${line}\u001b[0m\n`).join('')

@@ -78,7 +78,7 @@ export class Browsers {
   }
 
   /** The interfaces and proxies used by signed-in browsers and pending links. */
-  ways(): readonly PageAccessRoute[] {
+  accessRoutes(): readonly PageAccessRoute[] {
     return [...this.saved.browsers, ...this.openCodes()]
   }
 

@@ -61,7 +61,7 @@ export class Dashboard {
   async start(): Promise<void> {
     if (this.browsers.list().length === 0) return
     await this.inTurn(() => this.listen(undefined)).catch(this.warn)
-    await this.tidy()
+    await this.updateListeners()
   }
 
   stop(): Promise<void> {
@@ -79,7 +79,7 @@ export class Dashboard {
       const port = await this.listen(request.port)
       const code = this.browsers.newCode({ ...request, port })
       this.stopWaiting()
-      this.stopWaiting = this.init.scheduler.after(LINK_ENDED_MS, () => void this.tidy())
+      this.stopWaiting = this.init.scheduler.after(LINK_ENDED_MS, () => void this.updateListeners())
       await this.followOverlays()
       const url = request.via ?? `${originOf(host, port)}/`
       return { url, link: `${url}#code=${code}`, port }
@@ -88,7 +88,7 @@ export class Dashboard {
 
   async signedIn({ signOut }: BrowsersRequest): Promise<readonly BrowserView[]> {
     if (signOut !== undefined) await this.browsers.signOut(signOut)
-    await this.tidy()
+    await this.updateListeners()
     return this.browsers.list()
   }
 
@@ -107,7 +107,7 @@ export class Dashboard {
     await this.browsers.signOut(browser.id)
     audit.record({ who, action: 'page.sign_out', subject: `${browser.id}` })
     // Deferred, so that the response is sent before its listener closes.
-    this.init.scheduler.after(0, () => void this.tidy())
+    this.init.scheduler.after(0, () => void this.updateListeners())
     return {}
   }
 
@@ -131,7 +131,9 @@ export class Dashboard {
         ...[...server.hosts, ...this.ownNames(server.hosts)].map((host) =>
           originOf(host, this.open?.port ?? 0),
         ),
-        ...this.browsers.ways().flatMap(({ via }) => (via === undefined ? [] : [new URL(via).origin])),
+        ...this.browsers
+          .accessRoutes()
+          .flatMap(({ via }) => (via === undefined ? [] : [new URL(via).origin])),
       ],
       answer: (request) => this.answer(request),
       logger: this.init.logger,
@@ -152,7 +154,7 @@ export class Dashboard {
   private async followOverlays(): Promise<void> {
     if (this.open === undefined) return
     const { server, port } = this.open
-    const peerOn = [...new Set(this.browsers.ways().flatMap(({ on }) => on ?? []))].sort()
+    const peerOn = [...new Set(this.browsers.accessRoutes().flatMap(({ on }) => on ?? []))].sort()
     const wanted = [port, ...peerOn].join()
     if (wanted === this.overlays?.wanted) return
     await this.overlays?.listening.stop()
@@ -187,7 +189,7 @@ export class Dashboard {
     throw new CodedError('input.invalid', { field: '--on', got: name, accepts })
   }
 
-  private tidy(): Promise<void> {
+  private updateListeners(): Promise<void> {
     return this.inTurn(() => this.followOverlays()).catch(this.warn)
   }
 

@@ -1,6 +1,6 @@
 /** Extracts training metrics from task output, CSV or JSON Lines, and turns each into a curve. */
 
-import { LIMITS } from '../../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import type { Curve } from '../spec.ts'
 
 type Row = readonly (readonly [name: string, value: number])[]
@@ -81,14 +81,10 @@ const printedRow = (line: string): Row =>
     : []
 
 function jsonRow(line: string): Row {
-  try {
-    // Python writes `NaN` and `Infinity`, which are not valid JSON.
-    return Object.entries(JSON.parse(line.replace(/(?<=: ?)(?:NaN|-?Infinity)\b/g, '1e999'))).filter(
-      (pair): pair is [string, number] => typeof pair[1] === 'number',
-    )
-  } catch {
-    return []
-  }
+  // Python writes `NaN` and `Infinity`, which are not valid JSON.
+  const json = line.replace(/(?<=: ?)(?:NaN|-?Infinity)\b/g, '1e999')
+  const fields = tryOrUndefined(() => Object.entries(JSON.parse(json))) ?? []
+  return fields.filter((pair): pair is [string, number] => typeof pair[1] === 'number')
 }
 
 /** Uses the sample index as x if steps are missing or restart. Averages neighbouring samples to stay within the point limit. */

@@ -43,7 +43,7 @@ interface Asked {
 
 type Name = Exclude<keyof PageCalls, 'sign-in' | 'sign-out'>
 
-const NEEDED: Readonly<Record<Name, PageRight>> = {
+const REQUIRED_RIGHTS: Readonly<Record<Name, PageRight>> = {
   look: 'see',
   machine: 'see',
   schedules: 'see',
@@ -75,19 +75,19 @@ const listSchema = taskQuerySchema.pick({ text: true, states: true, partOf: true
 
 const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call]['gets']> } = {
   look: async (asked) => {
-    recordReturn(asked)
+    recordReconnection(asked)
     return { view: await allowed(asked, 'overview').overview(), may: abilitiesOf(asked) }
   },
   artifacts: async (asked) => {
-    const id = taskId(fromJson(taskSchema, asked.body, 'request').taskId)
+    const id = taskId(readInput(asked, taskSchema).taskId)
     return allowed(asked, 'artifacts').artifacts(id, { fetches: false })
   },
   artifact: async (asked) => {
-    const { taskId: id, name } = fromJson(artifactSchema, asked.body, 'request')
+    const { taskId: id, name } = readInput(asked, artifactSchema)
     return { base64: (await fetchArtifact(allowed(asked, 'artifact'), taskId(id), name)).toString('base64') }
   },
   machine: async (asked) => {
-    const { node } = fromJson(machineSchema, asked.body, 'request')
+    const { node } = readInput(asked, machineSchema)
     const query = { kinds: MACHINE_EVENTS, node, sinceUnixMs: undefined, limit: LIMITS.pageEventsMax }
     return { events: await allowed(asked, 'events').events(query) }
   },
@@ -97,7 +97,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
   },
   models: async (asked) => modelsSummary(await allowed(asked, 'models').models({})),
   tasks: async (asked) => {
-    const { text, ...query } = fromJson(listSchema, asked.body, 'request')
+    const { text, ...query } = readInput(asked, listSchema)
     // Without the `output` right, search only names, because search hits would reveal the content of commands.
     const seesCommands = asked.browser.may.includes('output')
     const { tasks, ...page } = await allowed(asked, 'searchTasks').searchTasks({
@@ -114,48 +114,42 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
   },
   task: async (asked) => {
     const control = allowed(asked, 'task')
-    const detail = await control.task(taskId(fromJson(taskSchema, asked.body, 'request').taskId))
+    const detail = await control.task(taskId(readInput(asked, taskSchema).taskId))
     const content = abilitiesOf(asked).output ? await fetchTaskContent(control, detail) : undefined
     return { task: listedTask(detail, asked.self), content }
   },
   output: (asked) => {
-    const { taskId: id, from } = fromJson(outputSchema, asked.body, 'request')
+    const { taskId: id, from } = readInput(asked, outputSchema)
     return outputPiece(allowed(asked, 'logs'), taskId(id), from)
   },
   search: (asked) => {
-    const { taskId: id, text } = fromJson(searchSchema, asked.body, 'request')
+    const { taskId: id, text } = readInput(asked, searchSchema)
     return searchOutput(allowed(asked, 'logs'), taskId(id), text)
   },
   curves: (asked) => {
-    const { taskIds, metric } = fromJson(curvesSchema, asked.body, 'request')
+    const { taskIds, metric } = readInput(asked, curvesSchema)
     const sources = {
       control: allowed(asked, 'artifacts'),
       self: asked.self,
       may: asked.browser.may,
       mesh: seesMesh(asked),
     }
-    return collectTaskCurves(
-      sources,
-      taskIds.map((id) => taskId(id)),
-      metric,
-    )
+    const ids = taskIds.map((id) => taskId(id))
+    return collectTaskCurves(sources, ids, metric)
   },
   stop: async (asked) => {
-    const { taskId: id, node = asked.self } = fromJson(stopSchema, asked.body, 'request')
+    const { taskId: id, node = asked.self } = readInput(asked, stopSchema)
     if (node !== asked.self) await allowed(asked, 'cancelAt').cancelAt({ taskId: id, node })
     else await allowed(asked, 'cancel').cancel(taskId(id))
     return {}
   },
   retry: async (asked) => {
-    const { taskId: id, onlyFailed } = fromJson(retrySchema, asked.body, 'request')
+    const { taskId: id, onlyFailed } = readInput(asked, retrySchema)
     return { taskId: (await allowed(asked, 'retry').retry(taskId(id), { onlyFailed })).taskId }
   },
   drain: async (asked) => {
     const order = { field: 'maintenance', reason: undefined, until: undefined, drainMs: undefined } as const
-    return allowed(asked, 'order').order({
-      ...order,
-      ...fromJson(drainSchema, asked.body, 'request'),
-    })
+    return allowed(asked, 'order').order({ ...order, ...readInput(asked, drainSchema) })
   },
   'stop-lending': async (asked) => allowed(asked, 'lend').lend({ on: false }),
 }
@@ -166,10 +160,13 @@ const MACHINE_EVENTS = ['node', 'member', 'link', 'admin', 'gpu'] as const
 /** @throws CodedError `page.unknown_path`, `page.no_right`, `wire.malformed`, `role.not_allowed`, and the errors of the call. */
 export function answerCall(name: string, asked: Asked): Promise<object> {
   if (!Object.hasOwn(CALLS, name)) throw new CodedError('page.unknown_path')
-  const right = NEEDED[name as Name]
+  const right = REQUIRED_RIGHTS[name as Name]
   if (right !== 'see' && !asked.browser.may.includes(right)) throw new CodedError('page.no_right', { right })
   return CALLS[name as Name](asked)
 }
+
+const readInput = <Input>({ body }: Asked, schema: z.ZodType<Input>): Input =>
+  fromJson(schema, body, 'request')
 
 const seesMesh = ({ rights }: Asked): boolean => rights.refusalHere(ADMIN) === undefined
 
@@ -187,7 +184,7 @@ function abilitiesOf({ browser, rights }: Asked): PageCalls['look']['gets']['may
   }
 }
 
-function recordReturn({ body, browser, events, self: node }: Asked): void {
+function recordReconnection({ body, browser, events, self: node }: Asked): void {
   const { backAfterMs: tookMs } = fromJson(pollSchema, body, 'request')
   if (tookMs === undefined || (browser.on ?? browser.via) === undefined) return
   const detail = { tookMs, browser: browser.id }

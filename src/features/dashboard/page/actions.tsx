@@ -3,10 +3,10 @@
 import type { VNode } from 'preact'
 import { formatErrorSentences, orderText } from '../../../cli/render/index.ts'
 import { findCancelNode, hasEnded } from '../../overview/render/index.ts'
-import type { MeshMachineView, MeshTaskView } from '../../overview/spec.ts'
+import type { MeshTaskView } from '../../overview/spec.ts'
 import type { PageCalls } from '../spec.ts'
 import { call } from './calls.ts'
-import type { Action, DashboardContext } from './scene.ts'
+import type { Action, DashboardContext, MachineProps } from './scene.ts'
 
 export async function callAndDescribeResult<Name extends keyof PageCalls>(
   name: Name,
@@ -50,13 +50,7 @@ export function Stop({ task, scene }: { task: MeshTaskView; scene: DashboardCont
   return <ActionButton scene={scene} label="Stop" of={name} question={question} run={run} />
 }
 
-export function Drain({
-  machine,
-  scene,
-}: {
-  machine: MeshMachineView
-  scene: DashboardContext
-}): VNode | null {
+export function Drain({ machine, scene }: MachineProps): VNode | null {
   if (!scene.may.drain) return null
   const { nodeId: node, orders } = machine
   const on = !orders.maintenance
@@ -66,13 +60,7 @@ export function Drain({
   return <ActionButton scene={scene} title={title} label={on ? 'Drain' : 'Resume'} of={node} run={run} />
 }
 
-export function StopLending({
-  machine,
-  scene,
-}: {
-  machine: MeshMachineView
-  scene: DashboardContext
-}): VNode | null {
+export function StopLending({ machine, scene }: MachineProps): VNode | null {
   const { nodeId, self, remoteExecute } = machine
   if (!self || !remoteExecute || !scene.may.stopLending) return null
   const question = `Should ${nodeId} take no more tasks of other machines? Only \`populi lend on\` switches that on again.`

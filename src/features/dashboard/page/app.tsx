@@ -29,7 +29,7 @@ const VIEWS = ['Overview', 'Tasks', 'Schedules', 'Models'] as const
 export function App({ refusal }: { refusal: Failure | undefined }): VNode {
   const { value, failure, heardAt } = usePolledCall('look', {})
   const isOut = failure?.code === 'page.signed_out'
-  if (value !== undefined && !isOut) return <Mesh look={value} failure={failure} heardAt={heardAt} />
+  if (value !== undefined && !isOut) return <Mesh state={value} failure={failure} heardAt={heardAt} />
   return (
     <main class="door">
       <h1>Populi</h1>
@@ -39,12 +39,12 @@ export function App({ refusal }: { refusal: Failure | undefined }): VNode {
 }
 
 interface MeshProps {
-  readonly look: PageCalls['look']['gets']
+  readonly state: PageCalls['look']['gets']
   readonly failure: Failure | undefined
   readonly heardAt: number
 }
 
-function Mesh({ look: state, failure, heardAt }: MeshProps): VNode {
+function Mesh({ state, failure, heardAt }: MeshProps): VNode {
   const { view } = state
   const now = useNow()
   const [filter, setFilter] = useState('')
@@ -177,7 +177,7 @@ function useActions(): { begin: DashboardContext['begin']; question: VNode | und
       </Dialog>
     ),
     notice: (
-      <output class="note">
+      <output class="toast">
         {result !== '' && (
           <p>
             <Sentence text={result} />

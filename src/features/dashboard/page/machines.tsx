@@ -20,7 +20,7 @@ import { Drain } from './actions.tsx'
 import { Chart, degrees, percent } from './chart.tsx'
 import { linkTo } from './live.ts'
 import { Tags } from './parts.tsx'
-import type { DashboardContext } from './scene.ts'
+import type { DashboardContext, MachineProps } from './scene.ts'
 
 export function Machines({
   machines,
@@ -48,7 +48,7 @@ export function describeMachineLink(machine: MeshMachineView): string | undefine
   return isMachineOnline(machine) ? linkText(machine) : formatOfflineStatus(machine)
 }
 
-function Machine({ machine, scene }: { machine: MeshMachineView; scene: DashboardContext }): VNode {
+function Machine({ machine, scene }: MachineProps): VNode {
   const { nodeId, gpus, figures, status } = machine
   const isAway = !isMachineOnline(machine)
   const isOld = figures.from === 'told' && (figures.ageMs ?? 0) >= METRICS_STALE_MS

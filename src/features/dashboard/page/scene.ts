@@ -1,3 +1,4 @@
+import type { MeshMachineView } from '../../overview/spec.ts'
 import type { PageCalls } from '../spec.ts'
 
 /** A change that the user has asked for. */
@@ -17,4 +18,9 @@ export type DashboardContext = PageCalls['look']['gets'] & {
   /** The current time by the node's clock. It stops while the view is stale. */
   readonly time: number
   readonly begin: (action: Action) => void
+}
+
+export interface MachineProps {
+  readonly machine: MeshMachineView
+  readonly scene: DashboardContext
 }

@@ -8,7 +8,8 @@ import type { Device, DriverSample } from '../../../gpu/index.ts'
 import type { Labels, MetricFamily, Sample } from '../../../node/index.ts'
 
 type ReadyPoll = Extract<DriverSample, { state: 'ready' }>
-type Memory = Device['memory']
+type Memory = Extract<Device['memory'], { value: unknown }>['value']
+type BytesOf = (memory: Memory) => number | undefined
 
 interface Machine {
   /** The name of this machine on its network. */
@@ -70,20 +71,15 @@ const SERIES: Readonly<Record<string, Series>> = {
 }
 
 /** Memory of a whole device, or of each MIG instance. The three series add up to the total. */
-const MEMORY: Readonly<
-  Record<string, Pick<MetricFamily, 'help'> & { readonly of: (memory: Memory) => number | undefined }>
-> = {
+const MEMORY: Readonly<Record<string, { readonly help: string; readonly of: BytesOf }>> = {
   FB_USED: {
     help: 'Memory in use, in MiB.',
-    of: (memory) => mib(memory, ({ usedBytes, reservedBytes = 0 }) => usedBytes - reservedBytes),
+    of: ({ usedBytes, reservedBytes = 0 }) => usedBytes - reservedBytes,
   },
-  FB_FREE: {
-    help: 'Free memory in MiB.',
-    of: (memory) => mib(memory, ({ totalBytes, usedBytes }) => totalBytes - usedBytes),
-  },
+  FB_FREE: { help: 'Free memory in MiB.', of: ({ totalBytes, usedBytes }) => totalBytes - usedBytes },
   FB_RESERVED: {
     help: 'Memory that the driver reserves for itself, in MiB.',
-    of: (memory) => mib(memory, ({ reservedBytes }) => reservedBytes),
+    of: ({ reservedBytes }) => reservedBytes,
   },
 }
 
@@ -121,27 +117,20 @@ function labelsOf(device: Device, { driverVersion }: ReadyPoll, { hostname, host
   }
 }
 
-function memorySamples(
-  { mig, memory }: Device,
-  labels: Labels,
-  of: (memory: Memory) => number | undefined,
-): readonly Sample[] {
+function memorySamples({ mig, memory }: Device, labels: Labels, bytesOf: BytesOf): readonly Sample[] {
   const parts = known(mig)
-  if (parts === undefined || !parts.isEnabled) return [{ labels, value: of(memory) }]
+  if (parts === undefined || !parts.isEnabled) return [{ labels, value: mib(memory, bytesOf) }]
   return parts.instances.map((part) => {
     // The name of a MIG instance ends in its profile, such as `MIG 1g.5gb`.
     const profile = known(part.name)?.split('MIG ').at(-1)
     const id = known(part.number)
     const own = { GPU_I_PROFILE: profile, GPU_I_ID: id === undefined ? known(part.uuid) : String(id) }
-    return { labels: { ...labels, ...own }, value: of(part.memory) }
+    return { labels: { ...labels, ...own }, value: mib(part.memory, bytesOf) }
   })
 }
 
 /** Returns `undefined` for a device that uses system memory, which is left to node_exporter. */
-function mib(
-  memory: Memory,
-  bytesOf: (memory: Extract<Memory, { value: unknown }>['value']) => number | undefined,
-): number | undefined {
+function mib(memory: Device['memory'], bytesOf: BytesOf): number | undefined {
   const value = known(memory)
   const bytes = value === undefined || value.isSystems === true ? undefined : bytesOf(value)
   return bytes === undefined ? undefined : Math.round(bytes / MiB)

@@ -29,19 +29,12 @@ export interface MeshStats {
   readonly traffic: Readonly<Record<string, Partial<Traffic>>>
 }
 
-/** The states of a task that has not ended. */
-
 const family = (
   type: MetricFamily['type'],
   name: string,
   help: string,
   ...samples: readonly Sample[]
-): MetricFamily => ({
-  name: `populi_${name}`,
-  type,
-  help,
-  samples,
-})
+): MetricFamily => ({ name: `populi_${name}`, type, help, samples })
 
 /** One series for each entry. */
 const each = (label: string, values: Readonly<Record<string, number>>): readonly Sample[] =>

@@ -1,7 +1,7 @@
 /** Locates a few fields in a request body without blocking the event loop, and parses only the small ones. */
 
 import { setImmediate } from 'node:timers/promises'
-import { CodedError, KiB, LIMITS, MiB } from '../../../base/index.ts'
+import { CodedError, KiB, LIMITS, MiB, tryOrUndefined } from '../../../base/index.ts'
 
 export type Span = readonly [start: number, end: number]
 
@@ -47,8 +47,7 @@ export async function findBodyFields(
       max: `${LIMITS.modelBodyDepthMax} levels`,
     })
   // Other mistakes in a large body are left to the server.
-  if (body.length <= PARSED_BYTES_MAX ? valueAt(body, [0, body.length]) === undefined : !outline.isComplete)
-    throw notJson(body)
+  if (body.length <= PARSED_BYTES_MAX ? valueAt(body) === undefined : !outline.isComplete) throw notJson(body)
   return fields
 }
 
@@ -86,12 +85,9 @@ const notJson = (body: Buffer): CodedError =>
   })
 
 /** Returns `undefined` if the value is too large or is not valid JSON. */
-export function valueAt(body: Buffer, [start, end]: Span): unknown {
-  try {
-    return end - start > PARSED_BYTES_MAX ? undefined : JSON.parse(body.toString('utf8', start, end))
-  } catch {
-    return undefined
-  }
+export function valueAt(body: Buffer, [start, end]: Span = [0, body.length]): unknown {
+  if (end - start > PARSED_BYTES_MAX) return undefined
+  return tryOrUndefined(() => JSON.parse(body.toString('utf8', start, end)))
 }
 
 const [QUOTE, BACKSLASH, COMMA, COLON] = [0x22, 0x5c, 0x2c, 0x3a]

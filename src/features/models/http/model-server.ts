@@ -1,8 +1,9 @@
 /** The HTTP client for one model server of this machine. */
+
 import { once } from 'node:events'
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { splitHostPort } from '../../../base/values/index.ts'
 import { JsonOutline, valueAt } from './body-fields.ts'
 import {
@@ -101,8 +102,8 @@ export class ModelServer {
     const chunks: Buffer[] = []
     let [status, bytes] = [0, 0]
     const sink: AnswerSink = {
-      head: (told) => {
-        status = told
+      head: (received) => {
+        status = received
       },
       data: (chunk) => {
         chunks.push(chunk)
@@ -114,22 +115,13 @@ export class ModelServer {
     await this.exchange({ path, body: body && Buffer.from(JSON.stringify(body)) }, sink, cancel).finally(() =>
       clearTimeout(timer),
     )
-    try {
-      return { status, json: JSON.parse(Buffer.concat(chunks).toString()) }
-    } catch {
-      return { status, json: undefined }
-    }
+    return { status, json: tryOrUndefined(() => JSON.parse(Buffer.concat(chunks).toString())) }
   }
 
   /** Whether a server that has just been started takes requests. */
   async isReady(): Promise<boolean> {
-    const statusOf = (path: string): Promise<number> =>
-      this.json(path).then(
-        ({ status }) => status,
-        () => 0,
-      )
-    const status = await statusOf('/health')
-    return (status === 404 ? await statusOf('/v1/models') : status) === 200
+    const status = await this.statusOf('/health')
+    return (status === 404 ? await this.statusOf('/v1/models') : status) === 200
   }
 
   close(): void {
@@ -141,13 +133,15 @@ export class ModelServer {
     return new CodedError('models.server_failed', { server: this.address, why, isAbsent })
   }
 
-  /** Any status counts, because not every server has this route. */
+  /** Returns `undefined` if the server does not answer. */
+  private async statusOf(path: string): Promise<number | undefined> {
+    return (await this.json(path).catch(() => undefined))?.status
+  }
+
+  /** Any HTTP status counts as alive, because not every server has `/health`. */
   private isAlive(): Promise<boolean> {
-    this.checking ??= this.json('/health')
-      .then(
-        () => true,
-        () => false,
-      )
+    this.checking ??= this.statusOf('/health')
+      .then((status) => status !== undefined)
       .finally(() => {
         this.checking = undefined
       })
@@ -176,9 +170,10 @@ export class ModelServer {
         (response) => {
           isAnswered = true
           const brokeOff = (): void => reject(this.failure('its answer broke off'))
-          const { statusCode, headers: told } = response
-          const isFramed = told['content-length'] !== undefined || told['transfer-encoding'] !== undefined
-          const end = isFramed || statusCode !== 200 ? undefined : answerEndOf(told['content-type'] ?? '')
+          const { statusCode, headers: received } = response
+          const isFramed =
+            received['content-length'] !== undefined || received['transfer-encoding'] !== undefined
+          const end = isFramed || statusCode !== 200 ? undefined : answerEndOf(received['content-type'] ?? '')
           if (end !== undefined) response.on('data', (chunk: Buffer) => end.read(chunk))
           passOn(response, sink, cancel)
           response.on('end', () => (end?.isComplete === false ? brokeOff() : resolve())).on('error', brokeOff)
@@ -200,7 +195,7 @@ export class ModelServer {
 
 /** The body comes from another node, so it may be anything. */
 function modelIn(body: Buffer): string {
-  const { model } = Object(valueAt(body, [0, body.length]))
+  const { model } = Object(valueAt(body))
   return encodeURIComponent(typeof model === 'string' ? model.toWellFormed() : '')
 }
 

@@ -115,7 +115,7 @@ export class Reply {
     const rest = Buffer.concat(held)
     if (status >= 300 && this.sentType !== undefined) {
       // A keep-alive comment has already sent status 200, so the error's code and message go into an event.
-      const own = Object(valueAt(rest, [0, rest.length]))
+      const own = Object(valueAt(rest))
       if (own.error) return this.endStream(rest.toString().replace(/[\r\n]/g, ''))
       return this.endWithError(
         status,

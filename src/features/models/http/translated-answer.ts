@@ -95,8 +95,7 @@ export class TranslatedAnswer implements AnswerSink {
 
   private errorOf(body: Buffer): string {
     const { server, translation } = this.init
-    const text =
-      errorTextOf(valueAt(body, [0, body.length])) ?? body.toString('utf8', 0, LIMITS.errorTextBytesMax)
+    const text = errorTextOf(valueAt(body)) ?? body.toString('utf8', 0, LIMITS.errorTextBytesMax)
     const error = `${server} answered ${this.status} to ${translation.call?.path}: ${text}`
     return `${JSON.stringify({ error })}\n`
   }

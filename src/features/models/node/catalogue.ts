@@ -70,8 +70,8 @@ export class Catalogue {
   /** The servers for a request, the best one first. Without a model: all models of all servers. */
   rank(asked: Partial<ParsedModelRequest>, nodes = this.context.nodes()): readonly Verdict[] {
     const { key, on } =
-      asked.model === undefined ? { key: undefined, on: undefined } : wishOf(asked.model, nodes)
-    const wishes = this.aliases.get(key ?? '')?.map((name) => wishOf(name, nodes)) ?? [{ key, on }]
+      asked.model === undefined ? { key: undefined, on: undefined } : splitModelName(asked.model, nodes)
+    const wishes = this.aliases.get(key ?? '')?.map((name) => splitModelName(name, nodes)) ?? [{ key, on }]
     const isForVectors = asked.path !== undefined && isEmbeddingPath(asked.path)
     const wished = wishes.flatMap((wish, preference) => {
       const named = on ?? wish.on
@@ -86,7 +86,7 @@ export class Catalogue {
         })
       return isForVectors ? forVectors(all) : withVariants(all)
     })
-    const alike = isForVectors && wishes.length > 1 ? likeTheFirst(wished) : wished
+    const alike = isForVectors && wishes.length > 1 ? excludeUnlikeFirst(wished) : wished
     const places = isForVectors && isOllamaPath(asked.path ?? '') ? ollamasIfAny(alike) : alike
     const author = places.filter(({ key }) => key === this.responses.get(asked.continues))
     return rankModels(author.length > 0 ? author : places, policyOf(this.context.config))
@@ -239,7 +239,7 @@ const forVectors = (places: readonly ModelLocation[]): readonly ModelLocation[] 
   }))
 
 /** Excludes an alias's later models from embeddings if they are known to differ from its first model. */
-function likeTheFirst(places: readonly ModelLocation[]): readonly ModelLocation[] {
+function excludeUnlikeFirst(places: readonly ModelLocation[]): readonly ModelLocation[] {
   const first = places.find(({ isOtherVariant }) => !isOtherVariant)
   return places.map((place) =>
     first !== undefined && compareModelVariants(factsOf(first), factsOf(place)) === 'different'
@@ -255,7 +255,7 @@ function ollamasIfAny(places: readonly ModelLocation[]): readonly ModelLocation[
 }
 
 /** Splits `model@machine`. Any other text after an `@` is a part of the name, as in LM Studio's `qwen3@q4_k_m`. */
-function wishOf(
+function splitModelName(
   name: string,
   nodes: readonly Candidate[],
 ): { readonly key: string; readonly on: string | undefined } {

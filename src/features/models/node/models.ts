@@ -53,7 +53,7 @@ export class Models {
       if (mayRunHere) this.running?.own.sharing.clear(uuids)
       return {}
     })
-    context.rpc.handle(LIST_MODELS, async ({ looks }, from) => {
+    context.rpc.handle(LIST_MODELS, async ({ looks: pollsServers }, from) => {
       // Refusing makes the other node keep its last list.
       if (this.versionAtRest !== undefined)
         throw new CodedError('models.refused', {
@@ -61,7 +61,7 @@ export class Models {
           why: 'its node is starting or stopping',
         })
       const own = this.shared?.own
-      if (looks) await own?.scan()
+      if (pollsServers) await own?.scan()
       return own === undefined ? { offers: [] } : { offers: own.offers(from), loading: own.loading }
     })
     serveHelpers(context, { own: () => this.running?.own, isSharing: () => this.isSharing })

@@ -38,9 +38,9 @@ export class OwnModels {
   readonly sharing: GpuSharing
   private readonly context: ModelsContext
   private readonly servers: OwnServer[] = []
-  private readonly turns = new ServerMemoryQueue(() => this.context.starts.memory())
+  private readonly memoryQueue = new ServerMemoryQueue(() => this.context.starts.memory())
   private readonly stopScans: StopTimer
-  private told = ''
+  private announcedOffers = ''
 
   constructor(context: ModelsContext) {
     this.context = context
@@ -56,12 +56,12 @@ export class OwnModels {
 
   /** Applies new settings. Servers that are still configured are kept, with their open requests. */
   follow(config: ModelsConfig): void {
-    const { context, turns, refresh: changed } = this
-    turns.budgetMib = config.memoryMib
+    const { context, memoryQueue, refresh: changed } = this
+    memoryQueue.budgetMib = config.memoryMib
     const started = config.start.map((model) => {
       const known = this.started.find(({ id }) => id === model.name)
       known?.follow(model)
-      return known ?? new StartedServer(context, model, turns, changed)
+      return known ?? new StartedServer(context, model, memoryQueue, changed)
     })
     const found = (config.servers ?? DEFAULT_SERVER_ADDRESSES).map(
       (address) => this.found.find(({ id }) => id === address) ?? new FoundServer(context, address, changed),
@@ -244,8 +244,8 @@ export class OwnModels {
       [offers, this.loading],
       ['weights', 'name', 'server', 'state', 'fitsGpu', 'isLastResort', 'objection', 'text'],
     )
-    if (text === this.told) return
-    this.told = text
+    if (text === this.announcedOffers) return
+    this.announcedOffers = text
     this.version += 1
     this.context.refreshRecord()
   }

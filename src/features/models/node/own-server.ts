@@ -1,7 +1,14 @@
 /** A model server of this machine. The class counts open requests, which ollama does not report, and measures loading times. */
 
 import { homedir } from 'node:os'
-import { CodedError, type PeerId, type Reason, type Resources, type TaskId } from '../../../base/index.ts'
+import {
+  CodedError,
+  type PeerId,
+  type Reason,
+  type Resources,
+  type TaskId,
+  tryOrUndefined,
+} from '../../../base/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
 import { readSecretFile } from '../../../node/config/index.ts'
 import {
@@ -51,14 +58,11 @@ export abstract class OwnServer {
   /** Read each time, so that a corrected file takes effect at the next poll. */
   protected get key(): string | undefined {
     if (this.keyFile === undefined) return undefined
-    try {
-      const key = readSecretFile('models.keyFiles', {
-        'models.keyFiles': this.keyFile.replace(/^~(?=\/)/, homedir()),
-      })
-      return /^[ -~]+$/.test(key ?? '') ? key : undefined
-    } catch {
-      return undefined
-    }
+    const path = this.keyFile
+    const key = tryOrUndefined(() =>
+      readSecretFile('models.keyFiles', { 'models.keyFiles': path.replace(/^~(?=\/)/, homedir()) }),
+    )
+    return /^[ -~]+$/.test(key ?? '') ? key : undefined
   }
 
   /** Why the server itself takes no request now. */

@@ -83,19 +83,19 @@ export class PeerOffers {
   }
 
   /** Never rejects. */
-  fetch(peer: PeerId, looks: boolean): Promise<void> {
-    const key = `${peer} ${looks}`
+  fetch(peer: PeerId, pollsServers: boolean): Promise<void> {
+    const key = `${peer} ${pollsServers}`
     const fetching =
-      this.fetching.get(key) ?? this.request(peer, looks).finally(() => this.fetching.delete(key))
+      this.fetching.get(key) ?? this.request(peer, pollsServers).finally(() => this.fetching.delete(key))
     this.fetching.set(key, fetching)
     return fetching
   }
 
-  private async request(peer: PeerId, looks: boolean): Promise<void> {
+  private async request(peer: PeerId, pollsServers: boolean): Promise<void> {
     const { rpc, scheduler, versionAt } = this.context
     const version = versionAt(peer)
     try {
-      const { offers, loading } = await rpc.request(peer, LIST_MODELS, { looks }, FETCH_MS)
+      const { offers, loading } = await rpc.request(peer, LIST_MODELS, { looks: pollsServers }, FETCH_MS)
       this.known.set(peer, { offers, loading, version, at: scheduler.now(), failure: undefined })
       this.sleepers.learn(peer, offers)
     } catch (thrown) {

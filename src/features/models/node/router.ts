@@ -23,7 +23,13 @@ import { type Catalogue, formatServerObjections, type ModelLocation, type Verdic
 import type { ModelsContext } from './context.ts'
 import type { OwnModels } from './own-models.ts'
 import { PeerCalls } from './peer-calls.ts'
-import { askTranslated, isStartedByNode, isUp, type ModelServerLink } from './translated-calls.ts'
+import {
+  askTranslated,
+  isStartedByNode,
+  isUp,
+  type ModelServerLink,
+  type RequestWithModel,
+} from './translated-calls.ts'
 
 /** How often a waiting request looks for a server. This sends nothing while no offer changes. */
 const RETRY_MS = 100
@@ -32,8 +38,6 @@ const RETRY_MS = 100
 const ID_WITHIN_BYTES = 4096
 const OVERLOADED = [429, 503]
 const REFUSALS: readonly string[] = ['models.refused', 'models.cannot_stop']
-
-type Named = ParsedModelRequest & { readonly model: string }
 
 interface RouterInit {
   readonly own: OwnModels
@@ -59,19 +63,19 @@ export class Router implements ModelService {
     return this.init.catalogue.listed(model)
   }
 
-  async answer(question: ParsedModelRequest, reply: Reply, cancel: Cancel): Promise<void> {
-    const model = question.model ?? (await this.soleModel())
-    const { path, boundary } = question
+  async answer(request: ParsedModelRequest, reply: Reply, cancel: Cancel): Promise<void> {
+    const model = request.model ?? (await this.soleModel())
+    const { path, boundary } = request
     const full =
-      question.model === undefined
-        ? await parseModelRequest(path, joinBodyPieces(replaceModelInBody(question, model)), boundary)
-        : question
+      request.model === undefined
+        ? await parseModelRequest(path, joinBodyPieces(replaceModelInBody(request, model)), boundary)
+        : request
     const asked = { ...full, model }
     if (!asked.unloads || !(await this.unloadEverywhere(asked, reply, cancel)))
       await this.route(asked, reply, cancel)
   }
 
-  private async route(question: Named, reply: Reply, cancel: Cancel): Promise<void> {
+  private async route(request: RequestWithModel, reply: Reply, cancel: Cancel): Promise<void> {
     const { catalogue, waitMs } = this.init
     const { scheduler } = this.context
     let waitsUntil = scheduler.now() + waitMs()
@@ -81,14 +85,14 @@ export class Router implements ModelService {
     for (;;) {
       const nodes = this.context.nodes()
       await catalogue.peers.update(nodes)
-      const all = catalogue.rank(question, nodes)
+      const all = catalogue.rank(request, nodes)
       const left = all.filter(({ candidate }) => !tries.hasFailed(candidate))
       const next = left.find(
         ({ candidate, objections }) => objections.length === 0 && !tries.hasRefused(candidate),
       )?.candidate
       if (next !== undefined) {
         if (left.length > 1) catalogue.peers.recount(left.map(({ candidate }) => candidate.node))
-        const error = await this.attempt(next, question, reply, cancel)
+        const error = await this.attempt(next, request, reply, cancel)
         if (error === undefined) return
         if (reply.hasBegun || cancel.reason !== undefined) throw error
         tries.add(next, error, reply.status)
@@ -96,7 +100,7 @@ export class Router implements ModelService {
         // The model may have been downloaded a moment ago.
         hasScanned = true
         await catalogue.scan()
-      } else if (!question.unloads && this.wakeFor(left)) {
+      } else if (!request.unloads && this.wakeFor(left)) {
         hasWoken = true
         await this.pause(cancel)
         // An attempt to wake has a timeout of its own.
@@ -111,8 +115,8 @@ export class Router implements ModelService {
         tries.forgetRefusals()
       } else if (left.some(({ objections }) => objections.includes('model_server_loading'))) {
         reply.dropDeclined()
-        throw this.noServer(question, all)
-      } else throw tries.lastError ?? this.noServer(question, all)
+        throw this.noServer(request, all)
+      } else throw tries.lastError ?? this.noServer(request, all)
     }
   }
 
@@ -147,16 +151,16 @@ export class Router implements ModelService {
   }
 
   /** @returns false if the model is loaded nowhere. @throws CodedError if it stays loaded on a machine. */
-  private async unloadEverywhere(question: Named, reply: Reply, cancel: Cancel): Promise<boolean> {
+  private async unloadEverywhere(request: RequestWithModel, reply: Reply, cancel: Cancel): Promise<boolean> {
     await this.init.catalogue.scan()
     const loaded = this.init.catalogue
-      .rank(question)
+      .rank(request)
       .map(({ candidate }) => candidate)
       .filter((place) => canUnload(place) && (place.node.self || place.node.connected))
     const errors: CodedError[] = []
     for (const place of loaded) {
       const isForClient = place === loaded.at(-1) && errors.length === 0
-      const error = await this.attempt(place, question, reply, cancel, isForClient)
+      const error = await this.attempt(place, request, reply, cancel, isForClient)
       if (error !== undefined) errors.push(error)
     }
     if (errors[0] !== undefined) throw errors[0]
@@ -170,7 +174,7 @@ export class Router implements ModelService {
   /** @param isForClient if false, the response body is discarded and only its status is checked. @returns the error, if the attempt failed. */
   private async attempt(
     place: ModelLocation,
-    question: Named,
+    request: RequestWithModel,
     reply: Reply,
     cancel: Cancel,
     isForClient = true,
@@ -182,27 +186,27 @@ export class Router implements ModelService {
     let [error, hasFailed]: [CodedError | undefined, boolean] = [undefined, false]
     let status = 200
     const ask: ModelServerLink['ask'] = async (call, sink) => {
-      const head: AnswerSink['head'] = (told, contentType) => {
-        status = told
+      const head: AnswerSink['head'] = (received, contentType) => {
+        status = received
         // Only an overload status counts as a server failure, because servers also answer a bad request with 500 or 404.
-        hasFailed = OVERLOADED.includes(told)
-        sink.head(told, contentType)
+        hasFailed = OVERLOADED.includes(received)
+        sink.head(received, contentType)
       }
-      const noting: AnswerSink = { head, data: (chunk) => sink.data(chunk) }
+      const observed: AnswerSink = { head, data: (chunk) => sink.data(chunk) }
       try {
-        await (node.self ? own : this.peers).ask(node.peer, { server, name, ...call }, noting, cancel)
+        await (node.self ? own : this.peers).ask(node.peer, { server, name, ...call }, observed, cancel)
       } catch (thrown) {
         hasFailed = !REFUSALS.includes(toCodedError(thrown).code) && cancel.reason === undefined
         throw thrown
       }
     }
-    const toClient = isForClient ? this.notingId(place, question, reply.from(node.nodeId)) : DISCARD
-    catalogue.began(place, question)
+    const toClient = isForClient ? this.recordingResponseId(place, request, reply.from(node.nodeId)) : DISCARD
+    catalogue.began(place, request)
     try {
-      if (ollamaVersion === undefined && isOllamaPath(question.path)) {
+      if (ollamaVersion === undefined && isOllamaPath(request.path)) {
         const knows: ModelServerLink['knows'] = (path) => catalogue.knowsRoute(node, path)
-        await askTranslated(question, { place, ask, knows }, toClient, cancel)
-      } else await ask(callFor(question, place), toClient)
+        await askTranslated(request, { place, ask, knows }, toClient, cancel)
+      } else await ask(callFor(request, place), toClient)
     } catch (thrown) {
       error = toCodedError(thrown)
     }
@@ -219,7 +223,11 @@ export class Router implements ModelService {
   }
 
   /** Remembers which server has given an answer to `/v1/responses`, for `previous_response_id`. */
-  private notingId(place: ModelLocation, { path }: ParsedModelRequest, sink: AnswerSink): AnswerSink {
+  private recordingResponseId(
+    place: ModelLocation,
+    { path }: ParsedModelRequest,
+    sink: AnswerSink,
+  ): AnswerSink {
     if (path !== '/v1/responses') return sink
     let beginning: string | undefined = ''
     const data: AnswerSink['data'] = (chunk) => {
@@ -234,8 +242,8 @@ export class Router implements ModelService {
     return { head: sink.head, data }
   }
 
-  private noServer(question: Named, all: readonly Verdict[]): CodedError {
-    const { model } = question
+  private noServer(request: RequestWithModel, all: readonly Verdict[]): CodedError {
+    const { model } = request
     const loading = this.init.catalogue.loading(this.context.nodes())
     if (all.length === 0 && loading.length > 0)
       return new CodedError('models.unavailable', { model, why: loading.join('; ') })
@@ -258,9 +266,9 @@ class Tries {
   add({ key }: ModelLocation, error: CodedError, status: number | undefined): void {
     this.lastError = error
     // These errors get one retry: a lost connection may already be restored, as after a sleep, and 503 may mean that a model is loading.
-    const mayPass = error.code === 'models.machine_lost' || status === 503
-    const isExcused = mayPass && !this.excused.has(key)
-    if (mayPass) this.excused.add(key)
+    const isTransient = error.code === 'models.machine_lost' || status === 503
+    const isExcused = isTransient && !this.excused.has(key)
+    if (isTransient) this.excused.add(key)
     const tried = error.code === 'models.refused' || isExcused ? this.refused : this.failed
     tried.add(key)
   }
@@ -284,10 +292,10 @@ const isAwakeAndMayAnswer = (verdict: Verdict): boolean =>
 const canUnload = (place: ModelLocation): boolean =>
   place.offer.running !== undefined || (isStartedByNode(place) && isUp(place))
 
-function callFor(question: Named, { offer: { name, ollamaVersion } }: ModelLocation): ModelCall {
-  const { path, boundary } = question
+function callFor(request: RequestWithModel, { offer: { name, ollamaVersion } }: ModelLocation): ModelCall {
+  const { path, boundary } = request
   // ollama normalizes names as the mesh does, so a large body need not be rewritten.
-  const isSameName = ollamaVersion !== undefined && modelKey(name) === modelKey(question.model)
-  const body = isSameName ? question.body : replaceModelInBody(question, name)
+  const isSameName = ollamaVersion !== undefined && modelKey(name) === modelKey(request.model)
+  const body = isSameName ? request.body : replaceModelInBody(request, name)
   return boundary === undefined ? { path, body } : { path, body, boundary }
 }

@@ -37,16 +37,16 @@ export const isStartedByNode = ({ offer }: ModelLocation): boolean => offer.serv
 export const isUp = ({ offer }: ModelLocation): boolean =>
   ['loaded', 'starting', 'waiting', 'fetching'].includes(offer.state)
 
-type Named = ParsedModelRequest & { readonly model: string }
+export type RequestWithModel = ParsedModelRequest & { readonly model: string }
 
 /** @throws CodedError why this server cannot take the request, `models.bad_answer`, or the errors of `link.ask`. */
 export async function askTranslated(
-  question: Named,
+  request: RequestWithModel,
   link: ModelServerLink,
   toClient: AnswerSink,
   cancel: Cancel,
 ): Promise<void> {
-  const translation = await translationFor(question, link)
+  const translation = await translationFor(request, link)
   const { call } = translation
   const server = `the server for ${link.place.offer.name} on ${link.place.node.nodeId}`
   const answer = new TranslatedAnswer({
@@ -62,7 +62,7 @@ export async function askTranslated(
 }
 
 async function translationFor(
-  { path, body, model, unloads }: Named,
+  { path, body, model, unloads }: RequestWithModel,
   link: ModelServerLink,
 ): Promise<Translation> {
   const { offer, node } = link.place

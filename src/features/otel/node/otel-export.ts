@@ -60,14 +60,18 @@ export class OtelExport implements TaskTracer {
     const trace = traceContextOf(record.traceparent)
     if (trace === undefined) return
     const isCallersChoice = this.sampler.followsCaller && record.continuesTrace === true
-    if (isCallersChoice ? trace.isSampled : this.isInShare(trace))
+    if (isCallersChoice ? trace.isSampled : this.isSampledByRatio(trace))
       this.exporters.get('traces')?.queue.add(taskSpans(record, trace).map(spanJson))
   }
 
   /** A worker does not know whether a task continues a caller's trace, so it exports only if the submitter would export either way. */
   executionEnded(record: OfferRecord): void {
     const trace = traceContextOf(record.traceparent)
-    if (trace !== undefined && this.isInShare(trace) && (trace.isSampled || !this.sampler.followsCaller))
+    if (
+      trace !== undefined &&
+      this.isSampledByRatio(trace) &&
+      (trace.isSampled || !this.sampler.followsCaller)
+    )
       this.exporters.get('traces')?.queue.add(executionSpans(record, trace).map(spanJson))
   }
 
@@ -88,7 +92,7 @@ export class OtelExport implements TaskTracer {
   }
 
   /** Samples by the random end of the trace id, so that all machines choose the same traces. */
-  private isInShare({ traceId }: TraceContext): boolean {
+  private isSampledByRatio({ traceId }: TraceContext): boolean {
     return Number.parseInt(traceId.slice(-8), 16) < this.sampler.ratio * 2 ** 32
   }
 }

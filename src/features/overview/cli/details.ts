@@ -41,38 +41,25 @@ function fields(
 }
 
 function machineLines(machine: MeshMachineView, { view }: TopScreenData, display: Display): readonly Line[] {
-  const {
-    nodeId,
-    status,
-    lastSeenAgoMs,
-    version,
-    labels,
-    addresses,
-    driver,
-    figures,
-    trouble: problem,
-  } = machine
+  const { nodeId, status, lastSeenAgoMs, version, labels, addresses, driver } = machine
+  const isFromRecord = machine.figures.from === 'record'
   const tasks = view.tasks.filter(({ node, state }) => node === nodeId && state === 'running')
   const seen = lastSeenAgoMs === undefined ? 'not seen lately' : `last seen ${ago(lastSeenAgoMs)}`
+  const link = `${linkText(machine) ?? 'none'}${hasLinkProblem(machine) ? ' (worse than it could be)' : ''}`
   const faults = view.banners.filter(({ node }) => node === nodeId)
   return [
     [['bold', nodeId], isMachineOnline(machine) ? '' : `  ${seen}`],
     ...fields(display, [
       ['status', machine.self ? 'this machine' : `${status}, ${seen}`],
-      [
-        'link',
-        machine.self
-          ? undefined
-          : `${linkText(machine) ?? 'none'}${hasLinkProblem(machine) ? ' (worse than it could be)' : ''}`,
-      ],
+      ['link', machine.self ? undefined : link],
       ['orders', formatActiveOrders(machine)],
       ['authority', machine.authority === 'none' ? undefined : machine.authority],
       ['version', version],
       ['labels', labels.join(', ')],
       ['addresses', addresses.join(' ')],
       ['driver', driver],
-      ['trouble', problem],
-      ['metrics', figures.from === 'record' ? 'from its record, which has no load and no tasks' : undefined],
+      ['trouble', machine.trouble],
+      ['metrics', isFromRecord ? 'from its record, which has no load and no tasks' : undefined],
       ...faults.map(({ fault, remedy }) => ['fault', `${fault}. Remedy: ${remedy}`] as const),
       ...tasks.map(({ name, taskId }) => ['runs', `"${name}" (task ${taskId})`] as const),
     ]),
@@ -94,9 +81,10 @@ function gpuLines(
     values === undefined
       ? []
       : [[['dim', title.padEnd(LABEL)], ['cyan', renderSparkline(values, width, max)], `  ${last}`]]
-  const evidence = now?.evidence.map(({ reason: code, detail, atUnixMs }) => {
-    return `${moment(atUnixMs)}: ${formatReasonSentence(code)} (${detail})`
-  })
+  const evidence = (now?.evidence ?? []).map(
+    (one) =>
+      ['evidence', `${moment(one.atUnixMs)}: ${formatReasonSentence(one.reason)} (${one.detail})`] as const,
+  )
   return [
     [],
     [['bold', name], `  ${state}${heldBy === undefined ? '' : `, ${heldBy}`}`, ['dim', `  ${uuid}`]],
@@ -104,10 +92,7 @@ function gpuLines(
     ...bars('load', hour?.gpuPercent, 100, `${now?.gpuPercent ?? '?'} %`),
     ...bars('memory', hour?.usedMib, memoryMib, `${gib(now?.usedMib ?? 0)} GiB`),
     ...bars('heat', hour?.temperatureC, 100, `${now?.temperatureC ?? '?'} °C`),
-    ...fields(
-      display,
-      (evidence ?? []).map((one) => ['evidence', one] as const),
-    ),
+    ...fields(display, evidence),
   ]
 }
 

@@ -94,7 +94,7 @@ export class LiveTop {
         const { state, action } = applyKeyPress(shown, key, data.view, pageRows)
         this.state = state
         if (state.pane !== 'output') this.output?.abort()
-        if (action !== undefined) this.does(action)
+        if (action !== undefined) this.perform(action)
       }
       if (this.isOver) return
       this.readList()
@@ -172,7 +172,7 @@ export class LiveTop {
     )
   }
 
-  private does(action: TopAction): void {
+  private perform(action: TopAction): void {
     const client = this.cli.clientOf({ ...CORE_CALLS, ...OVERVIEW_CALLS })
     switch (action.type) {
       case 'leave':

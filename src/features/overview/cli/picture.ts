@@ -177,12 +177,8 @@ function footer(view: TopView, state: TopState): Line {
   const { asksToStop, isTyping, filter, notice, pane } = state
   if (asksToStop !== undefined) {
     const { name, node } = taskOf(view, `task ${asksToStop}`) ?? { name: asksToStop }
-    return [
-      [
-        'bold',
-        `Stop "${name}"${node === undefined ? '' : ` on ${node}`}? y stops it, any other key does not`,
-      ],
-    ]
+    const where = node === undefined ? '' : ` on ${node}`
+    return [['bold', `Stop "${name}"${where}? y stops it, any other key does not`]]
   }
   if (isTyping)
     return [

@@ -19,7 +19,7 @@ interface Known {
   readonly nodes: readonly NodeView[]
   /** As the records of the machines list them. */
   readonly gpus: readonly NodeGpusView[]
-  readonly told: ReadonlyMap<string, Report>
+  readonly reports: ReadonlyMap<string, Report>
 }
 
 export function assembleOverview(known: Known): OverviewView {
@@ -37,24 +37,15 @@ export function assembleOverview(known: Known): OverviewView {
 
 const NO_GPUS = { driver: undefined, cuda: undefined, trouble: undefined, others: [], gpus: [] }
 
-function machineOf(node: NodeView, { told, gpus }: Known): MeshMachineView {
-  const { part, ageMs, silence } = told.get(node.nodeId) ?? { ageMs: 0, silence: 'away' }
+function machineOf(node: NodeView, { reports, gpus }: Known): MeshMachineView {
+  const { part, ageMs, silence } = reports.get(node.nodeId) ?? { ageMs: 0, silence: 'away' }
   const why = silence === undefined ? {} : { silence }
   if (part !== undefined) {
     const { tasks: _, ended: __, guests: ___, ...load } = part
     return { ...node, ...load, figures: { from: 'told', ageMs, ...why } }
   }
-  const {
-    nodeId: _,
-    self: __,
-    isThere: ___,
-    ...recorded
-  } = gpus.find(({ nodeId }) => nodeId === node.nodeId) ?? {
-    ...NO_GPUS,
-    nodeId: node.nodeId,
-    self: false,
-    isThere: false,
-  }
+  const listed = gpus.find(({ nodeId }) => nodeId === node.nodeId)
+  const recorded = listed === undefined ? NO_GPUS : gpuFieldsOf(listed)
   return {
     ...node,
     ...recorded,
@@ -63,10 +54,12 @@ function machineOf(node: NodeView, { told, gpus }: Known): MeshMachineView {
   }
 }
 
+const gpuFieldsOf = ({ nodeId: _, self: __, isThere: ___, ...fields }: NodeGpusView) => fields
+
 /** The submitter knows most about a task. The worker's report is used only if the submitter has not reported. */
-function tasksOf({ now, told, nodes }: Known): Pick<OverviewView, 'tasks' | 'ended'> {
+function tasksOf({ now, reports, nodes }: Known): Pick<OverviewView, 'tasks' | 'ended'> {
   const parts = nodes.flatMap(({ nodeId }) => {
-    const { part, ageMs = 0 } = told.get(nodeId) ?? {}
+    const { part, ageMs = 0 } = reports.get(nodeId) ?? {}
     return part === undefined ? [] : [{ nodeId, part, at: now - ageMs }]
   })
   const submitted = (which: 'tasks' | 'ended'): readonly MeshTaskView[] =>

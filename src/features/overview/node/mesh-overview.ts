@@ -61,7 +61,7 @@ interface OverviewInit {
 interface Asked {
   readonly at: number
   isOpen: boolean
-  told: { readonly part: OverviewPart; readonly at: number } | undefined
+  response: { readonly part: OverviewPart; readonly at: number } | undefined
 }
 
 /** A rented worker must not learn the names of tasks. */
@@ -98,13 +98,13 @@ export class MeshOverview {
     const { node, gpus, clock, self } = this.init
     const [status, nodes] = await Promise.all([control.status(), control.nodes(), this.ask()])
     const members = node.membership.members()
-    const told = new Map(members.map((member) => [member.nodeId as string, this.reportOf(member)]))
+    const reports = new Map(members.map((member) => [member.nodeId as string, this.reportOf(member)]))
     return assembleOverview({
       now: clock.wall(),
       self: self.nodeId,
       status,
       nodes,
-      told,
+      reports,
       gpus: gpusOfMesh(members, gpus.facts),
     })
   }
@@ -166,10 +166,10 @@ export class MeshOverview {
   /** Never rejects. A machine that gives no proper answer is shown as one that does not answer. */
   private async askOne(peer: PeerId): Promise<void> {
     const { node, clock } = this.init
-    const asked: Asked = { at: clock.now(), isOpen: true, told: this.asked.get(peer)?.told }
+    const asked: Asked = { at: clock.now(), isOpen: true, response: this.asked.get(peer)?.response }
     this.asked.set(peer, asked)
     try {
-      asked.told = {
+      asked.response = {
         part: await node.rpc.request(peer, READ_PART, undefined, REQUEST_TIMEOUT_MS),
         at: clock.now(),
       }
@@ -186,12 +186,16 @@ export class MeshOverview {
     const asked = this.asked.get(member.peer)
     if (silence !== undefined || asked === undefined)
       return { part: undefined, ageMs: 0, silence: silence ?? 'too_many' }
-    const { told, at, isOpen } = asked
-    const hasAnswered = told !== undefined && told.at >= at
+    const { response, at, isOpen } = asked
+    const hasAnswered = response !== undefined && response.at >= at
     const now = this.init.clock.now()
     // Another viewer's request may have been sent just now.
     const isLate = !hasAnswered && (!isOpen || now - at >= WAIT_MS / 2)
-    return { part: told?.part, ageMs: now - (told?.at ?? now), silence: isLate ? 'no_answer' : undefined }
+    return {
+      part: response?.part,
+      ageMs: now - (response?.at ?? now),
+      silence: isLate ? 'no_answer' : undefined,
+    }
   }
 
   /** The reason why a machine is not asked. */

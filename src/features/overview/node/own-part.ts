@@ -10,7 +10,7 @@ import { isTransientReason, type PlacementPlan } from '../../../placement/index.
 import { isFinal, type OfferRecord, type TaskRecord } from '../../../task/index.ts'
 import type { OverviewPart, UsageView } from '../spec.ts'
 
-type ToldTask = OverviewPart['tasks'][number]
+type ReportedTask = OverviewPart['tasks'][number]
 
 interface OwnFacts {
   readonly gpus: NodeGpusView | undefined
@@ -33,8 +33,8 @@ export function buildLocalOverviewPart(facts: OwnFacts): OverviewPart {
   const ordered = facts.tasks
     .filter(({ state }) => !isFinal(state))
     .toSorted((a, b) => Number(a.state === 'queued') - Number(b.state === 'queued'))
-  const told = ordered.slice(0, LIMITS.overviewTasksMax).map((record) => toldTask(record, facts))
-  return fitting({
+  const reported = ordered.slice(0, LIMITS.overviewTasksMax).map((record) => reportTask(record, facts))
+  return trimToSizeLimit({
     driver,
     cuda,
     trouble: problem,
@@ -46,13 +46,13 @@ export function buildLocalOverviewPart(facts: OwnFacts): OverviewPart {
       // Programs outside the mesh are private to this machine's owner.
       now: gpu.now && { ...gpu.now, programs: [] },
     })),
-    tasks: told,
-    ended: endedOf(facts).map((record) => toldTask(record, facts)),
-    moreTasks: ordered.length - told.length,
+    tasks: reported,
+    ended: endedOf(facts).map((record) => reportTask(record, facts)),
+    moreTasks: ordered.length - reported.length,
     guests: facts.guests
       .slice(0, LIMITS.overviewTasksMax)
       .map(({ taskId, leaseId, submitter, work, runs, shared }) => ({
-        taskId: String(taskId) as ToldTask['taskId'],
+        taskId: String(taskId) as ReportedTask['taskId'],
         leaseId,
         submitter: nameOf(submitter),
         name: shared?.name ?? (work === undefined ? 'unknown' : nameOfWork(work)),
@@ -67,7 +67,7 @@ const endedOf = ({ tasks, now }: OwnFacts): readonly TaskRecord[] =>
     .toSorted((one, other) => (other.endedUnixMs ?? 0) - (one.endedUnixMs ?? 0))
     .slice(0, LIMITS.overviewEndedMax)
 
-function toldTask(record: TaskRecord, { waiting, now }: OwnFacts): ToldTask {
+function reportTask(record: TaskRecord, { waiting, now }: OwnFacts): ReportedTask {
   const { taskId, name, work, state, attempt, reason, createdUnixMs, history, outcome } = record
   const turn = waiting.findIndex((one) => one.taskId === taskId)
   const plan = waiting[turn]?.plan
@@ -101,9 +101,9 @@ const placesOf = ({ verdicts }: PlacementPlan) =>
 const age = (at: UnixMs, now: UnixMs): number => Math.max(0, Math.round(now - at))
 
 /** Drops tasks from the end of the list until the report fits the size limit. */
-function fitting(part: OverviewPart): OverviewPart {
+function trimToSizeLimit(part: OverviewPart): OverviewPart {
   const { tasks, moreTasks } = part
   if (tasks.length === 0 || Buffer.byteLength(toJson(part)) <= LIMITS.overviewBytesMax) return part
   const kept = tasks.slice(0, Math.floor(tasks.length / 2))
-  return fitting({ ...part, tasks: kept, moreTasks: moreTasks + tasks.length - kept.length })
+  return trimToSizeLimit({ ...part, tasks: kept, moreTasks: moreTasks + tasks.length - kept.length })
 }

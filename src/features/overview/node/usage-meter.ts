@@ -2,6 +2,7 @@
 
 import { statfsSync } from 'node:fs'
 import { cpus, loadavg } from 'node:os'
+import { tryOrUndefined } from '../../../base/index.ts'
 import { availableMemoryBytes, readCpuQuotaTimes, usableCores, usableMemoryBytes } from '../../../os/index.ts'
 import type { UsageView } from '../spec.ts'
 
@@ -59,10 +60,6 @@ function sampleOfSystem(): CpuSample {
 }
 
 function diskOf(path: string): UsageView['disk'] {
-  try {
-    const { blocks, bavail, bsize } = statfsSync(path)
-    return { bytes: blocks * bsize, freeBytes: bavail * bsize }
-  } catch {
-    return undefined
-  }
+  const disk = tryOrUndefined(() => statfsSync(path))
+  return disk && { bytes: disk.blocks * disk.bsize, freeBytes: disk.bavail * disk.bsize }
 }

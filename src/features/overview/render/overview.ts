@@ -70,8 +70,8 @@ export function machineNotices(machine: MeshMachineView): readonly Span[] {
   ]
 }
 
-function staleness({ figures }: MeshMachineView): readonly Span[] {
-  const { from, ageMs = 0, silence } = figures
+function staleness(machine: MeshMachineView): readonly Span[] {
+  const { from, ageMs = 0, silence } = machine.figures
   if (from === 'told' && ageMs >= METRICS_STALE_MS) return [['yellow', `metrics are ${duration(ageMs)} old`]]
   if (silence === 'too_many') return [['dim', 'was not asked for its load']]
   return silence === 'older_version' ? [['dim', 'needs an update to tell its load']] : []
@@ -148,7 +148,7 @@ export function waitingReasons({ waits, now }: MeshTaskView, view: OverviewView)
 
 function turnText(ahead: number): string {
   if (ahead === 0) return 'is next, and '
-  return `comes after ${ahead} ${ahead === 1 ? 'other' : 'others'}, and `
+  return `comes after ${counted(ahead, 'other')}, and `
 }
 
 /** Replaces task ids and GPU uuids with the names that people know. */

@@ -10,24 +10,17 @@ import {
   machineNotices,
   metersOf,
 } from '../../../overview/render/index.ts'
-import type { MeshMachineView } from '../../../overview/spec.ts'
 import { Drain, StopLending } from '../actions.tsx'
 import { Banners } from '../banners.tsx'
 import { Chart, degrees, percent } from '../chart.tsx'
 import { usePolledCall } from '../live.ts'
 import { describeMachineLink, Meters } from '../machines.tsx'
 import { Tags } from '../parts.tsx'
-import type { DashboardContext } from '../scene.ts'
+import type { DashboardContext, MachineProps } from '../scene.ts'
 import { Tasks } from '../tasks.tsx'
 import { Facts, Heading, History } from './parts.tsx'
 
-export function MachineDetails({
-  machine,
-  scene,
-}: {
-  machine: MeshMachineView
-  scene: DashboardContext
-}): VNode {
+export function MachineDetails({ machine, scene }: MachineProps): VNode {
   const { nodeId, role = 'admin', authority, gpus, others } = machine
   const { events = [] } = usePolledCall('machine', { node: nodeId }).value ?? {}
   const { banners, tasks } = scene.view
@@ -43,10 +36,8 @@ export function MachineDetails({
     'Unused GPUs': others.map(({ name }) => name).join(', '),
   }
   const history = events.map(({ atUnixMs, type, reason }) => {
-    return [
-      atUnixMs,
-      `${nodeId} ${eventSentence(type)}${reason === undefined ? '' : ` (${formatReasonSentence(reason)})`}`,
-    ] as const
+    const why = reason === undefined ? '' : ` (${formatReasonSentence(reason)})`
+    return [atUnixMs, `${nodeId} ${eventSentence(type)}${why}`] as const
   })
   return (
     <>

@@ -4,7 +4,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatErrorSentences } from '../../../../cli/render/index.ts'
 import { counted } from '../../../overview/render/index.ts'
-import { call } from '../calls.ts'
+import { type Answer, call } from '../calls.ts'
 import { usePolledCall } from '../live.ts'
 import type { DashboardContext } from '../scene.ts'
 import { base64ToBytes, NodeErrorBanner, Output, Search, SLOW_TIMEOUT_MS, saveAsDownload } from './parts.tsx'
@@ -54,11 +54,7 @@ function Matches(asks: { taskId: string; text: string }): VNode {
 async function download(taskId: string, file: string): Promise<string> {
   const pieces: Uint8Array<ArrayBuffer>[] = []
   for (let from: number | undefined = 0; from !== undefined; ) {
-    const { value, failure }: Awaited<ReturnType<typeof call<'output'>>> = await call(
-      'output',
-      { taskId, from },
-      SLOW_TIMEOUT_MS,
-    )
+    const { value, failure }: Answer<'output'> = await call('output', { taskId, from }, SLOW_TIMEOUT_MS)
     if (value === undefined) return formatErrorSentences(failure)
     pieces.push(base64ToBytes(value.base64))
     from = value.next

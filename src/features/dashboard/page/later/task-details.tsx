@@ -66,7 +66,7 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
         </section>
       )}
       {hasResults && <Artifacts taskId={taskId} />}
-      {listed && content && <Course {...content} name={listed.name} scene={scene} />}
+      {listed && content && <ContentSections {...content} name={listed.name} scene={scene} />}
     </>
   )
 }
@@ -92,7 +92,7 @@ function RunAgain({ task, scene }: { task: ListedTask; scene: DashboardContext }
   )
 }
 
-function Course({
+function ContentSections({
   detail,
   explanation,
   output,
@@ -108,10 +108,8 @@ function Course({
   )
   const history = detail.history.map(({ atUnixMs, state, node, reason }) => {
     const where = node === undefined ? '' : ` (${node})`
-    return [
-      atUnixMs,
-      `${state}${where}${reason === undefined ? '' : `: ${formatReasonSentence(reason)}`}`,
-    ] as const
+    const why = reason === undefined ? '' : `: ${formatReasonSentence(reason)}`
+    return [atUnixMs, `${state}${where}${why}`] as const
   })
   return (
     <>

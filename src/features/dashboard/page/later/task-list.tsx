@@ -124,17 +124,7 @@ interface RowProps extends ListProps {
 
 function Row({ task, isMember, ...list }: RowProps): VNode {
   const { scene, choice } = list
-  const {
-    taskId,
-    name,
-    state,
-    now,
-    command,
-    createdUnixMs,
-    submitter,
-    typedOn = submitter,
-    hasMembers,
-  } = task
+  const { taskId, name, state, now, command, createdUnixMs, typedOn = task.submitter, hasMembers } = task
   const [isOpen, setOpen] = useState(false)
   return (
     <li class="listed">

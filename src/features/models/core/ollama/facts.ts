@@ -29,13 +29,15 @@ const llamaProps = lenient(
 
 /** @param entry from the server's `/v1/models`. @param props the answer of llama-server to `/props`. */
 export function parseModelFacts(entry: unknown, props: unknown): ModelFacts {
-  const [listed, told] = [listEntry.parse(entry), llamaProps.parse(props)]
+  const [listed, reported] = [listEntry.parse(entry), llamaProps.parse(props)]
   return {
-    contextTokens: told?.default_generation_settings?.n_ctx ?? listed?.meta?.n_ctx ?? listed?.max_model_len,
+    contextTokens:
+      reported?.default_generation_settings?.n_ctx ?? listed?.meta?.n_ctx ?? listed?.max_model_len,
     parameters: listed?.meta?.n_params,
-    hasTools: told?.chat_template_caps?.supports_tools || told?.chat_template_caps?.supports_tool_calls,
-    hasVision: told?.modalities?.vision,
-    hasThinking: /enable_thinking|reasoning_effort/.test(told?.chat_template ?? ''),
+    hasTools:
+      reported?.chat_template_caps?.supports_tools || reported?.chat_template_caps?.supports_tool_calls,
+    hasVision: reported?.modalities?.vision,
+    hasThinking: /enable_thinking|reasoning_effort/.test(reported?.chat_template ?? ''),
   }
 }
 

@@ -37,16 +37,9 @@ export function openAiMessages(messages: readonly Message[]): readonly object[] 
     const { role, thinking, tool_calls, tool_name, tool_call_id } = message
     const content = contentOf(message)
     if (role === 'tool') {
-      const at = open.findIndex(({ id }) => id === tool_call_id)
-      const [call] = open.splice(
-        at >= 0
-          ? at
-          : Math.max(
-              0,
-              open.findIndex(({ name }) => name === tool_name),
-            ),
-        1,
-      )
+      const byId = open.findIndex(({ id }) => id === tool_call_id)
+      const byName = open.findIndex(({ name }) => name === tool_name)
+      const [call] = open.splice(byId >= 0 ? byId : Math.max(0, byName), 1)
       return {
         role,
         content,

@@ -1,6 +1,7 @@
 /** Turns a chat completion, a completion or llama-server's infill into an answer to `/api/chat` or `/api/generate`. */
+
 import { z } from 'zod'
-import { LIMITS } from '../../../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { anyObject } from './messages.ts'
 import {
   type AnswerTiming,
@@ -190,7 +191,7 @@ class ToolCalls {
 
   complete(isCut: boolean): readonly object[] {
     return [...this.calls.values()].map(({ id, name, text }, index) => {
-      const given = objectIn(text || (isCut ? '' : '{}'))
+      const given = tryOrUndefined(() => anyObject.parse(JSON.parse(text || (isCut ? '' : '{}'))))
       if (given !== undefined && name !== '')
         return { id: id || undefined, function: { index, name, arguments: given } }
       throw new BadAnswer(
@@ -199,13 +200,5 @@ class ToolCalls {
           : 'a tool call has no name, or its arguments are no JSON object',
       )
     })
-  }
-}
-
-function objectIn(json: string): object | undefined {
-  try {
-    return anyObject.parse(JSON.parse(json))
-  } catch {
-    return undefined
   }
 }

@@ -65,8 +65,7 @@ export class CopyCommand {
     const target = this.reach(to)
     const { model: wanted, node } = splitAtNode(this.context, typed)
     const source = node === undefined ? await this.chooseSource(wanted, target) : this.reach(node)
-    const [fromName, toName] = [source, target].map(nameOf) as [NodeId, NodeId]
-    const names = { from: fromName, to: toName }
+    const names = { from: nameOf(source) as NodeId, to: nameOf(target) as NodeId }
     if (source === target) {
       if (node !== undefined)
         throw new CodedError('input.invalid', {

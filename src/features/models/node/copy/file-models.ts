@@ -26,12 +26,8 @@ export async function explainUncopyableModel(
     const why = 'its server is not ollama, and does not tell its files'
     return new CodedError('models.not_copyable', { model, node: source, why })
   }
-  const command = commandLine([
-    'populi',
-    'cp',
-    ...partsOf(found.path).map((one) => `${source}:${one}`),
-    `${target}:`,
-  ])
+  const files = partsOf(found.path).map((one) => `${source}:${one}`)
+  const command = commandLine(['populi', 'cp', ...files, `${target}:`])
   return new CodedError('models.is_file', { model, node: source, command })
 }
 

@@ -7,6 +7,7 @@ import {
   commandLine,
   formatSize,
   LIMITS,
+  MINUTE_MS,
   type PeerId,
   peerId,
   toCodedError,
@@ -29,7 +30,6 @@ import { resolveServerPath } from './ollama-store.ts'
 const TIMEOUT_MS = 30_000
 const RETRY_MS = 1000
 const HOLD_EVERY_MS = 5000
-const MINUTE_MS = 60_000
 /** After a reboot in the middle of a copy, ollama may start this much later than the node. */
 const OLLAMA_START_MS = 2 * MINUTE_MS
 
@@ -49,14 +49,14 @@ export class IncomingModel {
   /** Failed attempts since the last progress. */
   private failures = 0
   /** The time of the last progress. `undefined` while ollama builds the model, which has no time limit. */
-  private movedAt: number | undefined
+  private progressAt: number | undefined
 
   constructor(context: CopyContext, request: ReceiveRequest) {
     this.context = context
     this.request = request
     this.source = peerId(request.from)
     this.hasBegun = request.hasBegun
-    this.movedAt = context.scheduler.now()
+    this.progressAt = context.scheduler.now()
     this.ended = context.awakeDuring(this.run())
   }
 
@@ -91,13 +91,10 @@ export class IncomingModel {
     const stopHolding = scheduler.every(HOLD_EVERY_MS, () => void hold(false))
     const stopChecks = scheduler.every(ACCESS_CHECK_MS, () => {
       transport.want(this.source, KEEP_CONNECTED_MS)
-      if (this.movedAt === undefined || scheduler.now() - this.movedAt <= LIMITS.copySilenceMsMax) return
-      this.stop(
-        new CodedError('models.copy_stalled', {
-          ...this.names,
-          minutes: LIMITS.copySilenceMsMax / MINUTE_MS,
-        }),
-      )
+      if (this.progressAt === undefined || scheduler.now() - this.progressAt <= LIMITS.copySilenceMsMax)
+        return
+      const minutes = LIMITS.copySilenceMsMax / MINUTE_MS
+      this.stop(new CodedError('models.copy_stalled', { ...this.names, minutes }))
     })
     try {
       const copied = await this.copy()
@@ -119,7 +116,7 @@ export class IncomingModel {
     this.hasBegun = true
     const ollama = await this.findOllama()
     if (ollama === undefined) throw this.noOllama(recipe)
-    if (await this.isThere(ollama, recipe)) return { bytes: 0, isUnchanged: true, differs: [] }
+    if (await this.hasSameModel(ollama, recipe)) return { bytes: 0, isUnchanged: true, differs: [] }
     const missing: ModelBlob[] = []
     for (const blob of recipe.blobs) if (!(await ollama.has(blob))) missing.push(blob)
     const bytes = missing.reduce((sum, { size }) => sum + size, 0)
@@ -156,7 +153,7 @@ export class IncomingModel {
   }
 
   /** @throws CodedError `models.name_taken` */
-  private async isThere(ollama: Ollama, { traits }: Recipe): Promise<boolean> {
+  private async hasSameModel(ollama: Ollama, { traits }: Recipe): Promise<boolean> {
     const { model, replaces } = this.request
     // A model that ollama cannot read any more can still be replaced.
     const shown = await ollama
@@ -195,7 +192,7 @@ export class IncomingModel {
           TIMEOUT_MS,
         )
         const relay = { id, from: await sourceAt(this.source, served), url: ollama.urlOf(blob), size }
-        return client.relay(relay, ({ bytes }) => this.moved(digest, bytes), signal)
+        return client.relay(relay, ({ bytes }) => this.recordProgress(digest, bytes), signal)
       })
       const [, got] = /^digest mismatch.* got "(sha256:\w+)"/.exec(formatOllamaError(answer)) ?? []
       if (got !== undefined) {
@@ -204,7 +201,7 @@ export class IncomingModel {
         throw new CodedError('models.damaged', { ...this.names, node: this.names.source, path })
       }
       this.requireAccepted(answer, bytesTotal)
-      this.moved(digest, size)
+      this.recordProgress(digest, size)
     } finally {
       this.ending.signal.removeEventListener('abort', end)
       await end()
@@ -214,9 +211,9 @@ export class IncomingModel {
   /** @returns the parts in which the new model differs from its source. */
   private async create(ollama: Ollama, recipe: Recipe, bytes: number): Promise<Copied['differs']> {
     const { model } = this.request
-    this.movedAt = undefined
+    this.progressAt = undefined
     // Check again, because the name may have been taken during a transfer that can last hours.
-    if (await this.isThere(ollama, recipe)) return []
+    if (await this.hasSameModel(ollama, recipe)) return []
     const create = async (isPlain: boolean): Promise<Copied['differs']> => {
       this.requireAccepted(await ollama.create(model, recipe, isPlain), bytes)
       return findDifferingTraits(recipe.traits, (await ollama.show(model))?.traits ?? recipe.traits)
@@ -237,9 +234,9 @@ export class IncomingModel {
         const error = toCodedError(thrown)
         const isLost = this.attempt.signal.aborted || files().isLostLink(error)
         // ollama updates a blob's timestamp when it creates another model from it. The checksum will show whether the content changed.
-        const isPassing = error.code === 'models.not_offered' || error.code === 'files.changed'
+        const isTransient = error.code === 'models.not_offered' || error.code === 'files.changed'
         // A connection failure before the copy has begun is reported to the user instead of retried.
-        if (!isPassing && !(isLost && this.hasBegun)) throw error
+        if (!isTransient && !(isLost && this.hasBegun)) throw error
       }
       this.ending.signal.throwIfAborted()
       // The first retry is immediate: if the source ended the transfer on purpose, the next request returns the reason.
@@ -250,8 +247,8 @@ export class IncomingModel {
     }
   }
 
-  private moved(digest: string, bytes: number): void {
-    this.movedAt = this.context.scheduler.now()
+  private recordProgress(digest: string, bytes: number): void {
+    this.progressAt = this.context.scheduler.now()
     this.failures = 0
     const blobs = this.state.blobs.map((blob) => (blob.digest === digest ? { ...blob, bytes } : blob))
     this.state = { blobs, isWaiting: false }

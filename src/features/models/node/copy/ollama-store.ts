@@ -4,7 +4,7 @@ import { access, constants, readdir, readFile, stat } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { z } from 'zod'
-import { CodedError, commandLine, describeFileError, LIMITS } from '../../../../base/index.ts'
+import { CodedError, commandLine, describeFileError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { splitHostPort } from '../../../../base/values/index.ts'
 import { findSocketPid, listeningPorts, pathSeenBy } from '../../../../os/index.ts'
 import { modelKey } from '../../http/index.ts'
@@ -120,7 +120,8 @@ class Store {
     const closed: string[] = []
     for (let folder = dirname(path); folder !== dirname(folder); folder = dirname(folder))
       await access(folder, constants.X_OK).catch(() => closed.unshift(folder))
-    const user = userName()
+    // An account in a container may have no name.
+    const user = tryOrUndefined(() => userInfo().username) ?? String(process.getuid?.())
     const above = closed.filter((folder) => folder.length < this.folder.length)
     const commands = [
       ...(above.length === 0 ? [] : [['sudo', 'setfacl', '-m', `u:${user}:x`, ...above]]),
@@ -133,14 +134,5 @@ class Store {
       action: closed.length === 0 ? 'read' : 'enter',
       path: closed[0] ?? path,
     })
-  }
-}
-
-/** An account in a container may have no name. */
-function userName(): string {
-  try {
-    return userInfo().username
-  } catch {
-    return String(process.getuid?.())
   }
 }

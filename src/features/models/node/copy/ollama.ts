@@ -2,7 +2,7 @@
 
 import { hash, randomBytes } from 'node:crypto'
 import { z } from 'zod'
-import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { fingerprintOllamaModel, ModelServer, modelKey } from '../../http/index.ts'
 import { VIA } from '../../http/model-server.ts'
 import type { ModelsConfig } from '../../settings.ts'
@@ -155,12 +155,7 @@ export class Ollama {
   ): Promise<OllamaResponse> {
     return new Promise((resolve) => {
       const failed = ({ code }: NodeJS.ErrnoException): void => resolve({ status: 0, text: String(code) })
-      const options = {
-        method,
-        agent: false,
-        headers: { via: VIA },
-        ...(this.signal && { signal: this.signal }),
-      }
+      const options = { method, agent: false, headers: { via: VIA }, signal: this.signal }
       const request = http.request(`http://${this.address}${path}`, options, (response) => {
         let text = ''
         response.setEncoding('utf8').on('data', (more: string) => {
@@ -178,13 +173,8 @@ export class Ollama {
   }
 }
 
-function jsonOf<Value>(schema: z.ZodType<Value>, { text }: OllamaResponse): Value | undefined {
-  try {
-    return schema.parse(JSON.parse(text))
-  } catch {
-    return undefined
-  }
-}
+const jsonOf = <Value>(schema: z.ZodType<Value>, { text }: OllamaResponse): Value | undefined =>
+  tryOrUndefined(() => schema.parse(JSON.parse(text)))
 
 /** A human-readable reason for a failed request. */
 export function formatOllamaError(answer: OllamaResponse): string {

@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { CodedError, isForwarded, isLocalHost } from '../../../../base/index.ts'
+import { isLoopback } from '../../../../base/values/index.ts'
 import type { Client } from '../../../../node/control/index.ts'
 import { noSuchNode } from '../../../../node/index.ts'
 import { type Pull, refusePull } from '../../http/pull.ts'
@@ -29,13 +30,8 @@ export function pullToNode(context: CopyContext, copy: Client<typeof MODELS_CALL
     if (isStream) sink.head(200, 'application/x-ndjson')
     const report = async (notice: CopyModelNotice): Promise<void> => {
       if (!isStream) return
-      const drained = sink.data(
-        Buffer.from(
-          linesOf(notice)
-            .map((line) => `${JSON.stringify(line)}\n`)
-            .join(''),
-        ),
-      )
+      const lines = linesOf(notice).map((line) => `${JSON.stringify(line)}\n`)
+      const drained = sink.data(Buffer.from(lines.join('')))
       if (drained !== undefined) await Promise.race([drained, hasLeft])
     }
     await copy({ model, to: node, replaces: false }, report, left.signal)
@@ -50,7 +46,7 @@ async function isLocalProgram(
   { mayBeGuest }: CopyContext,
   { headers, socket }: IncomingMessage,
 ): Promise<boolean> {
-  const isOnLoopback = /^((::ffff:)?127\.|::1$)/.test(socket.localAddress ?? '')
+  const isOnLoopback = isLoopback(socket.localAddress ?? '')
   const isDirect = isOnLoopback && isLocalHost(headers.host ?? '') && !isForwarded(headers)
   return isDirect && headers.origin === undefined && (await mayBeGuest?.(socket)) !== true
 }

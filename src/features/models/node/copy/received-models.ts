@@ -12,7 +12,7 @@ import {
   sleep,
 } from '../../../../node/index.ts'
 import { modelKey } from '../../http/index.ts'
-import type { CopyContext } from './context.ts'
+import { type CopyContext, requireBelowLimit } from './context.ts'
 import { IncomingModel } from './incoming-model.ts'
 import { END_RECEIVE, RECEIVE_MODEL, type ReceiveRequest } from './messages.ts'
 
@@ -72,7 +72,7 @@ export class ReceivedModels {
     const { scheduler } = this.context
     const refusal = this.refusal(peer, request, false)
     if (refusal !== undefined) throw refusal
-    requireBelow(this.followers.size, LIMITS.copiesMax, 'commands that copy models to one machine')
+    requireBelowLimit(this.followers.size, LIMITS.copiesMax, 'commands that copy models to one machine')
     const follower = {
       copy: this.joined(request) ?? this.begin(request, peer),
       peer,
@@ -101,7 +101,11 @@ export class ReceivedModels {
 
   private begin(request: ReceiveRequest, peer: PeerId): IncomingModel {
     const { events, nameOf, transport } = this.context
-    requireBelow(this.running.length, LIMITS.modelCopiesMax, 'models that one machine receives at a time')
+    requireBelowLimit(
+      this.running.length,
+      LIMITS.modelCopiesMax,
+      'models that one machine receives at a time',
+    )
     const copy = new IncomingModel(this.context, request)
     void copy.ended.then(() => {
       if (copy.state.copied?.isUnchanged !== false) return
@@ -134,11 +138,6 @@ export class ReceivedModels {
       refusalByAdminOrder(context, 'files', { user, owner: peerId(from) }, isOpen)
     )
   }
-}
-
-function requireBelow(count: number, max: number, what: string): void {
-  if (count >= max)
-    throw new CodedError('limit.exceeded', { what: `the number of ${what}`, got: count + 1, max })
 }
 
 const cancelled = (): CodedError => new CodedError('operation.cancelled', { what: 'the copy' })

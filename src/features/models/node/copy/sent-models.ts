@@ -9,7 +9,7 @@ import {
   type StopTimer,
 } from '../../../../node/index.ts'
 import type { ServedTreeAccess } from '../../../files/process/index.ts'
-import type { CopyContext } from './context.ts'
+import { type CopyContext, requireBelowLimit } from './context.ts'
 import { explainUncopyableModel } from './file-models.ts'
 import { HOLD_OFFER, OFFER_MODEL, READ_RECIPE, type Recipe, SERVE_BLOB } from './messages.ts'
 import { Ollama } from './ollama.ts'
@@ -71,12 +71,7 @@ export class SentModels {
     const known = this.offers.get(key)
     if (known !== undefined)
       return void Object.assign(known, made, { expiresAt: Math.max(expiresAt, known.expiresAt) })
-    if (this.offers.size >= LIMITS.modelCopiesMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of models that one machine sends at a time',
-        got: this.offers.size + 1,
-        max: LIMITS.modelCopiesMax,
-      })
+    requireBelowLimit(this.offers.size, LIMITS.modelCopiesMax, 'models that one machine sends at a time')
     const ended = Promise.withResolvers<void>()
     void awakeDuring(ended.promise)
     const stopChecks = scheduler.every(ACCESS_CHECK_MS, () => this.check(key))

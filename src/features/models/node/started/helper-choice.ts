@@ -1,13 +1,6 @@
 /** Chooses the machines for the helpers of a server: all of them, or none. */
 
-import {
-  CodedError,
-  type Demand,
-  LIMITS,
-  type Reason,
-  type Resources,
-  toCodedError,
-} from '../../../../base/index.ts'
+import { CodedError, LIMITS, type Reason, type Resources, toCodedError } from '../../../../base/index.ts'
 import type { RunRequest } from '../../../../node/control/index.ts'
 import { type Candidate, isTransientReason } from '../../../../placement/index.ts'
 import { expandHomeInCommand, fillCommandPlaceholders, type HelperProgram } from '../../start-table.ts'
@@ -26,7 +19,7 @@ interface Verdict {
   readonly node: Candidate
   /** Lower is better. A GPU on which another model is loaded comes after the free ones. */
   readonly rank: number
-  readonly against?: { readonly text: string; readonly canPass: boolean } | undefined
+  readonly objection?: { readonly text: string; readonly isTransient: boolean } | undefined
 }
 
 const SERVING_RANK = 1_000_000
@@ -45,10 +38,10 @@ export async function placeHelpers(
   const others = context.nodes().filter(({ self, nodeId }) => !self && (on?.includes(nodeId) ?? true))
   const verdicts = await Promise.all(others.map((node) => judge(context, model, helpers, node)))
   const places: HelperPlace[] = []
-  const refused = verdicts.filter(({ against }) => against !== undefined)
+  const refused = verdicts.filter(({ objection }) => objection !== undefined)
   const hasFailed = ({ node }: Verdict): number => Number(failed.has(node.nodeId))
   const able = verdicts
-    .filter(({ against }) => against === undefined)
+    .filter(({ objection }) => objection === undefined)
     .sort((one, other) => hasFailed(one) - hasFailed(other) || one.rank - other.rank)
   for (const verdict of able) {
     const { node } = verdict
@@ -64,16 +57,11 @@ export async function placeHelpers(
     } catch (thrown) {
       const { code, message, hint } = toCodedError(thrown)
       const isLasting = code === 'models.helper_beside_guest'
-      refused.push({
-        ...verdict,
-        against: {
-          text: isLasting ? `on ${node.nodeId}, ${message}; ${hint}` : message,
-          canPass: !isLasting,
-        },
-      })
+      const text = isLasting ? `on ${node.nodeId}, ${message}; ${hint}` : message
+      refused.push({ ...verdict, objection: { text, isTransient: !isLasting } })
     }
   }
-  const waits = refused.filter(({ against }) => against?.canPass)
+  const waits = refused.filter(({ objection }) => objection?.isTransient)
   const missing = machines - places.length
   const needed = machines === 1 ? 'another machine' : `${machines} other machines`
   if (waits.length >= missing) {
@@ -92,7 +80,7 @@ export async function placeHelpers(
 }
 
 const textsOf = (verdicts: readonly Verdict[]): readonly string[] =>
-  verdicts.flatMap(({ against }) => against?.text ?? [])
+  verdicts.flatMap(({ objection }) => objection?.text ?? [])
 
 async function judge(
   context: ModelsContext,
@@ -101,8 +89,12 @@ async function judge(
   node: Candidate,
 ): Promise<Verdict> {
   if (node.machine !== undefined && !context.knows(node.peer, 'model_helpers'))
-    return { node, rank: 0, against: { text: `populi must be updated on ${node.nodeId}`, canPass: false } }
-  const lacks = node.machine === undefined ? [] : lacksOf(context, helpers, node)
+    return {
+      node,
+      rank: 0,
+      objection: { text: `populi must be updated on ${node.nodeId}`, isTransient: false },
+    }
+  const lacks = node.machine === undefined ? [] : unmetRequirements(context, helpers, node)
   const { nodes } = await context.starts.plan(requestFor(model, helpers, node, 0))
   const { reasons = [], conditions = [], score } = nodes.find((one) => one.node === node.nodeId) ?? {}
   if (lacks.length === 0 && score !== undefined)
@@ -112,12 +104,16 @@ async function judge(
   if (lacks.length === 0 && isServing) return { node, rank: SERVING_RANK }
   const onCpu = reasons.includes('gpu_missing') ? ['`helpers.gpus = 0` would use its CPU'] : []
   const text = [...lacks, ...conditions, ...onCpu].join(', and ')
-  const mayPass = lacks.length === 0 && reasons.every((reason) => isTransientReason(reason as Reason))
-  return { node, rank: 0, against: { text, canPass: mayPass } }
+  const isTransient = lacks.length === 0 && reasons.every((reason) => isTransientReason(reason as Reason))
+  return { node, rank: 0, objection: { text, isTransient } }
 }
 
 /** The unmet requirements that apply to helpers but not to ordinary tasks. */
-function lacksOf({ versionAt }: ModelsContext, { on }: HelperProgram, node: Candidate): readonly string[] {
+function unmetRequirements(
+  { versionAt }: ModelsContext,
+  { on }: HelperProgram,
+  node: Candidate,
+): readonly string[] {
   const { nodeId, onlyByName, surface } = node
   const why =
     surface === 'lan' ? onlyByName && 'takes only work that names it' : 'is not in the local network'
@@ -129,17 +125,16 @@ function lacksOf({ versionAt }: ModelsContext, { on }: HelperProgram, node: Cand
 
 function requestFor(model: string, helpers: HelperProgram, { nodeId }: Candidate, port: number): RunRequest {
   const { command, gpus = 1, gpuKind = 'any', minVramMib } = helpers
-  const ofGpus: Resources = {
+  const gpuNeeds: Resources = {
     gpu_kind: gpuKind,
     ...(minVramMib !== undefined && { min_vram_mib: minVramMib }),
   }
-  const demand: Demand = { resources: { gpus, ...(gpus > 0 && ofGpus) } }
   return {
     name: `helper ${model}`.slice(0, LIMITS.taskNameCharsMax),
     // The remote home folder's path is unknown here, but commands start in it, so `~` becomes `.`.
     argv: fillCommandPlaceholders(expandHomeInCommand(command, '.'), port),
     on: nodeId,
-    demand,
+    demand: { resources: { gpus, ...(gpus > 0 && gpuNeeds) } },
     cwd: undefined,
     env: {},
     timeoutMs: undefined,

@@ -23,7 +23,7 @@ const ORDERS_CHECK_MS = 1000
 export class StartedServer extends OwnServer {
   readonly canUnload = true
   private model: StartedModel
-  private readonly turns: ServerMemoryQueue
+  private readonly memoryQueue: ServerMemoryQueue
   private run: ServerRun | undefined
   /** Maps each open request to the run that serves it. */
   private readonly runs = new Map<Cancel, ServerRun>()
@@ -33,10 +33,15 @@ export class StartedServer extends OwnServer {
   private stopIdleTimer: StopTimer | undefined
   private isClosed = false
 
-  constructor(context: ModelsContext, model: StartedModel, turns: ServerMemoryQueue, onChange: () => void) {
+  constructor(
+    context: ModelsContext,
+    model: StartedModel,
+    memoryQueue: ServerMemoryQueue,
+    onChange: () => void,
+  ) {
     super(context, model.name, onChange)
     this.model = model
-    this.turns = turns
+    this.memoryQueue = memoryQueue
   }
 
   get kind(): string {
@@ -251,7 +256,7 @@ export class StartedServer extends OwnServer {
     const places =
       helpers === undefined ? [] : await placeHelpers(this.context, this.id, helpers, this.failedHelpers)
     if (this.task.needs.gpus === 0)
-      await this.turns.take({ run, mib: memoryMib ?? (await weightsMib(command, folder)) })
+      await this.memoryQueue.take({ run, mib: memoryMib ?? (await weightsMib(command, folder)) })
     run.enter('starting')
     return Promise.all(places.map((place) => startHelper(run, place)))
   }
