@@ -41,7 +41,7 @@ const pageLinkRequestSchema = accessRouteSchema.extend({
   may: optional(rights),
   /** Defaults to the previously used port. */
   port: optional(count.max(65_535)),
-  /** The link works only in a browser of this account, so other accounts gain nothing if they see it. */
+  /** A user id. The link then works only in that user's browser, and is useless to other users who see it. */
   account: optional(count),
 })
 export type PageLinkRequest = z.infer<typeof pageLinkRequestSchema>
@@ -135,7 +135,7 @@ export interface PageCalls {
       isFinal: boolean
     }
   }
-  /** `node`: the other machine that is asked to stop its task. */
+  /** `node` names the task's submitter, if the request must go to another machine. */
   stop: { asks: { taskId: string; node: string | undefined }; gets: object }
   retry: { asks: { taskId: string; onlyFailed: boolean }; gets: { taskId: string } }
   drain: { asks: { node: string; on: boolean }; gets: OrderView }

@@ -1,4 +1,4 @@
-/** `/metrics` for Prometheus, of this node and of the others. */
+/** Serves Prometheus metrics at `/metrics`, for this node and for the other nodes. */
 
 import { defineFeature } from '../feature.ts'
 import { METRICS_SETTINGS } from './spec.ts'

@@ -31,14 +31,14 @@ const addressKind = wordKind('an address with a port', (text) => {
 })
 
 const serverKind = mapKind(addressKind, (given) => {
-  // Servers that listen on all interfaces print this as their address.
+  // Servers that listen on all interfaces print 0.0.0.0 as their address.
   const address = given.replace(/^0\.0\.0\.0:/, '127.0.0.1:')
   return isLoopback(splitHostPort(address).host)
     ? address
     : new Refused(`${address} is not on loopback; a server of another machine is shared by the node there`)
 })
 
-/** `https://*` would let every website in. Apps and extensions have a scheme of their own, and a random host. */
+/** A wildcard host is allowed only for the custom schemes of apps and extensions, whose host is random. `https://*` would admit every website. */
 const originKind = wordKind('an origin', (text) =>
   /^(?!https?:\/\/\*)[a-z][a-z\d+.-]*:\/\/([^/*\s]+(:\*)?|\*)\/?$/i.test(text)
     ? text.toLowerCase().replace(/\/$/, '')

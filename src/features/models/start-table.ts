@@ -24,7 +24,7 @@ interface Program {
 /** A program that runs on other machines for as long as the server runs. */
 export interface HelperProgram extends Program {
   readonly machines: number
-  /** The machines to choose from. `undefined`: those of the local network. */
+  /** The machines to choose from. Defaults to the machines of the local network. */
   readonly on: readonly string[] | undefined
 }
 

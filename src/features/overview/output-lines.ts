@@ -14,7 +14,7 @@ export class OutputLines {
       this.complete.push(clean(this.last))
       this.last = line
     }
-    // A program may print without any line break.
+    // Limits the unfinished line, because a program may never print a line break.
     if (this.last.length > LIMITS.topLineCharsMax) this.last = this.last.slice(-LIMITS.topLineCharsMax)
     this.complete = this.complete.slice(-LIMITS.topLinesMax)
   }

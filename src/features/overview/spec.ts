@@ -46,7 +46,7 @@ const loadShape = {
 }
 
 const waitsSchema = z.object({
-  /** How many tasks of the same submitter come before it. */
+  /** How many tasks of the same submitter are ahead of this task in the queue. */
   ahead: absent(count),
   /** The machines with the fewest unmet conditions, each with those conditions. */
   places: list(z.object({ node: nodeIdField, conditions: list(text) })),
@@ -59,7 +59,7 @@ const taskShape = {
   state: taskState,
   node: absent(nodeIdField),
   leaseId: absent(leaseIdField),
-  /** The machine on which the user created the task. Set only if it was handed over to a keeper. */
+  /** The machine on which the user created the task. Set only if the task was handed over to a keeper. */
   typedOn: optional(nodeIdField),
   /** A code of the reason vocabulary. */
   reason: absent(text),
@@ -112,7 +112,7 @@ const meshTaskSchema = z.object({
   /** The machine that manages the task: its keeper, or else the machine on which the user created it. */
   submitter: nodeIdField,
   createdUnixMs: unixMsField,
-  /** The time at which it entered its state. */
+  /** The time at which the task entered its current state. */
   sinceUnixMs: unixMsField,
 })
 export type MeshTaskView = z.infer<typeof meshTaskSchema>

@@ -81,7 +81,7 @@ async function open(cli: Cli, { link, on, via, may, port }: Options): Promise<vo
   }
   const hasDesktop = Boolean(io.env['DISPLAY'] || io.env['WAYLAND_DISPLAY'])
   if (isForHere && hasDesktop && link !== true && !cli.json) {
-    // Restrict the link to this account, because every user can read it in the browser's process arguments.
+    // Restrict the link to this account, because every user can read the link in the browser's process arguments.
     const made = await client.pageLink({ ...request, account: io.account })
     if (await io.openInBrowser(made.link))
       return io.stdout.write(`${made.url} is open in your browser. You can bookmark it.\n`)

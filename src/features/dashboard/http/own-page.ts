@@ -22,7 +22,7 @@ export function checkSameOrigin(headers: IncomingHttpHeaders, origins: readonly 
   if (!isOwn || site !== 'same-origin') throw new CodedError('page.foreign_page')
 }
 
-/** Only the page's own script runs, it talks to nothing else, and no other page may frame it or load its files. */
+/** The dashboard may run only its own script and connect only to its own origin. Other sites may not frame the dashboard or load its files. */
 export const PAGE_SECURITY_HEADERS: Readonly<Record<string, string>> = {
   'content-security-policy':
     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",

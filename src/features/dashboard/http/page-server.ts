@@ -16,7 +16,7 @@ export interface PageRequest {
   readonly call: string
   /** JSON that was not checked yet. */
   readonly body: string
-  /** Empty when the browser has none. */
+  /** The browser's sign-in key. Empty if the browser is not signed in. */
   readonly key: string
   readonly userAgent: string
   readonly socket: Pick<Socket, 'remoteAddress' | 'remotePort' | 'localPort'>
@@ -32,7 +32,7 @@ interface PageServerInit {
 }
 
 const CALLS = '/api/'
-/** A shorter answer fits into one packet anyway. */
+/** Shorter responses are not compressed, because they fit into one packet anyway. */
 const COMPRESSED_FROM_BYTES = 1024
 
 export class PageServer {
@@ -46,7 +46,7 @@ export class PageServer {
   }
 
   /**
-   * Replaces the listener that `host` has on another port, if the new one can be opened.
+   * Listens on `host:port`. An earlier listener on `host` is closed only after the new listener has opened.
    * @returns the port. @throws CodedError `net.port_in_use`, `net.address_absent`, `net.cannot_listen`
    */
   async listen(host: string, port: number): Promise<number> {

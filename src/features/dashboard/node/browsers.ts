@@ -99,7 +99,7 @@ export class Browsers {
     // Another request may have used the code meanwhile.
     if (code === undefined || !this.codes.includes(code)) throw new CodedError('page.link_used')
     this.codes = this.codes.filter((other) => other !== code)
-    // A browser that comes again keeps its key, which its other tabs use, and gets the rights of the new link.
+    // A browser that signs in again gets the new link's rights. The key stays the same, because other tabs still use it.
     const known = this.find(visitor.key)
     const key = known === undefined ? newSecret() : visitor.key
     const { on, via, may = PAGE_RIGHTS } = code
@@ -122,7 +122,7 @@ export class Browsers {
     const browser = this.find(key)
     if (browser === undefined) throw new CodedError('page.signed_out')
     browser.usedUnixMs = this.clock.wall()
-    // The page must work while the disk is full, and the store reports its own failures.
+    // A failed save is ignored, because the page must work while the disk is full. The store reports the failure itself.
     if (this.clock.now() - this.savedAt >= USE_SAVED_EVERY_MS) this.save().catch(() => undefined)
     return browser
   }

@@ -193,7 +193,7 @@ export class Dashboard {
     return this.inTurn(() => this.followOverlays()).catch(this.warn)
   }
 
-  /** Listeners are changed by one caller at a time. */
+  /** Serializes changes to the listeners. */
   private inTurn<Result>(change: () => Promise<Result>): Promise<Result> {
     const done = this.lastChange.then(change)
     this.lastChange = done.catch(() => undefined)

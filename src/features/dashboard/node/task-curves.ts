@@ -13,7 +13,7 @@ interface Sources {
   readonly control: CoreClient & Client<typeof ARTIFACT_CALLS & typeof ANYWHERE_CALLS>
   readonly self: NodeId
   readonly may: readonly PageRight[]
-  /** Whether this machine may ask the others for their tasks. */
+  /** Whether this machine may query the tasks of other machines. */
   readonly mesh: boolean
 }
 

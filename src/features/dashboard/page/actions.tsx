@@ -1,4 +1,4 @@
-/** The buttons that change something. A button is missing where the rights of the browser or the role of its machine do not allow it. */
+/** The buttons that change something. A button is hidden if the browser's rights or the node's role forbid its action. */
 
 import type { VNode } from 'preact'
 import { formatErrorSentences, orderText } from '../../../cli/render/index.ts'

@@ -3,12 +3,12 @@ import type { VNode } from 'preact'
 
 const MINUTES = 60
 const HEIGHT = 100
-/** A measured zero must look different from a missing sample. */
+/** The minimum bar height, which distinguishes a measured zero from a missing sample. */
 const BAR_MIN = 4
 
 interface ChartProps {
   readonly name: string
-  /** The oldest first. JSON has `null` for a missing one. */
+  /** The samples, oldest first. A missing sample is `null` in JSON. */
   readonly values: readonly (number | null | undefined)[]
   readonly max: number
   readonly text: (value: number) => string

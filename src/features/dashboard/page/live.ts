@@ -22,7 +22,7 @@ interface Live<Name extends keyof PageCalls> {
 interface Polling<Name extends keyof PageCalls> {
   readonly pollMs?: number
   readonly timeoutMs?: number
-  /** The call keeps the node busy, so the pause after it grows with its duration. */
+  /** Set for a call that keeps the node busy: the longer the call takes, the longer the pause before the next poll. */
   readonly isCostly?: boolean
   /** Whether this answer needs no further poll. */
   readonly isFinal?: (value: PageCalls[Name]['gets']) => boolean

@@ -10,7 +10,7 @@ export function Sentence({ text }: { text: string }): VNode {
   )
 }
 
-/** Plain spans are names of tasks. They need no quotes in a tag. */
+/** Renders each span as a tag. A span without a colour is a task name, whose quotes are removed. */
 export function Tags({ spans }: { spans: readonly Span[] }): VNode {
   const tags = spans.map((span) =>
     typeof span === 'string' ? ['cyan', span.replace(/^"(.*)"$/, '$1')] : span,

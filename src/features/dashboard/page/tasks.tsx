@@ -1,4 +1,4 @@
-/** A list of tasks. A task that waits says what must change on each machine. */
+/** A list of tasks. The row of a waiting task shows the unmet conditions on each machine. */
 
 import type { VNode } from 'preact'
 import { ago, stateColour } from '../../../cli/render/index.ts'

@@ -30,7 +30,7 @@ const known = <Value>(fact: { readonly value: Value } | object): Value | undefin
 const gauge = (help: string, of: Series['of']): Series => ({ type: 'gauge', help, of })
 const counter = (help: string, of: Series['of']): Series => ({ type: 'counter', help, of })
 
-/** Metrics of a whole device. Their names follow `DCGM_FI_`. */
+/** Metrics of a whole device. Each key gets the prefix `DCGM_FI_`. */
 const SERIES: Readonly<Record<string, Series>> = {
   DEV_GPU_TEMP: gauge('Temperature of the GPU in °C.', ({ temperatureC }) => known(temperatureC)),
   DEV_MEMORY_TEMP: gauge('Temperature of the memory in °C.', (device) => known(device.memoryTemperatureC)),

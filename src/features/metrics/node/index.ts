@@ -28,7 +28,7 @@ export function create(host: Host): FeatureParts {
     isTooOld: (peer) => features.lacks(peer, 'metrics'),
     stats: () => ({ ...statsOf(node, network), changes: audit.counts }),
   })
-  // Single-use tokens are tracked in the same table as those of legacy clients.
+  // Single-use tokens for `/metrics` are tracked in the same table as the tokens of legacy clients.
   const mesh: MetricsParts['mesh'] = {
     useOnce: (...all) => present(host.use(legacyFeature), 'the feature legacy').mesh.useOnce(...all),
   }

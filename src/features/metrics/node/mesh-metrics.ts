@@ -51,7 +51,7 @@ export class MeshMetrics implements MetricsHandler {
   }
 
   /**
-   * @param name of a machine; `undefined`: this one.
+   * @param name the machine to read, or `undefined` for the local machine.
    * @throws CodedError `task.no_such_node`; `net.peer_unreachable` and others when the machine does not answer.
    */
   async read(name: string | undefined): Promise<string> {

@@ -65,7 +65,7 @@ export function renderModelChoice(view: ModelsView, display: Display): string {
     chosen === undefined
       ? otherwise
       : `goes to ${chosen.server.replace(/^other\b/, 'the server')} on ${chosen.node}`
-  // The reasons are in the last column, which must not be cut here.
+  // The table gets no width limit, so that the reasons in the last column are not truncated.
   return (
     lines([`A request ${outcome}.`, '']) +
     renderTable(COLUMNS, view.models, { ...display, width: undefined }) +

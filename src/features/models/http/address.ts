@@ -21,7 +21,7 @@ import { type ParsedModelRequest, parseModelRequest } from './question.ts'
 import { Reply } from './reply.ts'
 
 export interface ModelService {
-  /** With a name, which may end in `@machine`: only the models that would answer for it. */
+  /** Lists all models, or only the models that match `model`, which may end in `@machine`. */
   list(model?: string): Promise<readonly ListedModel[]>
   /** Resolves when `reply` is finished. @param cancel fires when the client leaves. */
   answer(question: ParsedModelRequest, reply: Reply, cancel: Cancel): Promise<void>

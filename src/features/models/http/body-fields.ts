@@ -11,7 +11,7 @@ export interface Field {
   readonly items: readonly Span[]
 }
 
-/** About five milliseconds of work. */
+/** Scanning one slice blocks the event loop for about five milliseconds. */
 const SLICE_BYTES = MiB
 const PARSED_BYTES_MAX = 256 * KiB
 const KEY_BYTES_MAX = 128
@@ -46,7 +46,7 @@ export async function findBodyFields(
       got: `more than ${LIMITS.modelBodyDepthMax} levels`,
       max: `${LIMITS.modelBodyDepthMax} levels`,
     })
-  // Other mistakes in a large body are left to the server.
+  // A large body is checked only for balanced brackets. The server finds any other syntax errors.
   if (body.length <= PARSED_BYTES_MAX ? valueAt(body) === undefined : !outline.isComplete) throw notJson(body)
   return fields
 }

@@ -107,7 +107,7 @@ export const isOllamaPath = (path: string): boolean => path.startsWith('/api/')
 /** Embeddings need special care: vectors from different models cannot be compared, and a response does not reveal a mix-up. */
 export const isEmbeddingPath = (path: CallPath): boolean => /\/(embed|embeddings?|pooling)$/.test(path)
 
-/** `/api/show` only reads a file. */
+/** Whether the route needs the model in memory. `/api/show` only reads a file. */
 export const runsModel = (path: CallPath): boolean => path !== '/api/show' && path !== STOP_SERVER_PATH
 
 /** Normalizes a model name. As in ollama, case is ignored, and `:latest` and the default registry are implied. */
@@ -135,7 +135,7 @@ export interface ModelCall {
 
 export interface AnswerSink {
   head(status: number, contentType: string): void
-  /** When it returns a promise, the source pauses until that has resolved. */
+  /** Returns a promise for backpressure: the source pauses until the promise resolves. */
   data(chunk: Buffer): Promise<void> | undefined
 }
 

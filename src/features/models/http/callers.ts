@@ -1,6 +1,6 @@
 /**
  * Access control for the proxy. A website can make a browser send requests to localhost, but the browser then names the site
- * in `Origin` or `Sec-Fetch-Site`. A site that points its own name at 127.0.0.1 shows in `Host`.
+ * in `Origin` or `Sec-Fetch-Site`. DNS rebinding to 127.0.0.1 is detected by the `Host` header.
  */
 import { hash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'

@@ -9,10 +9,10 @@ import type { Body } from './call.ts'
 /** Printable ASCII without quotes and backslashes, so that it is safe in a header. RFC 2046 allows 70 characters. */
 export const BOUNDARY: RegExp = /^[ !#-[\]-~]{1,200}$/
 
-/** A few milliseconds of searching. */
+/** Searching one slice blocks the event loop for a few milliseconds. */
 const SLICE_BYTES = 4 * MiB
 const HEADERS_BYTES_MAX = 8 * KiB
-/** .NET writes the name without quotes. */
+/** Matches the header of the `model` field. The quotes are optional, because .NET omits them. */
 const NAMES_MODEL = /\r\ncontent-disposition: *form-data *; *name=("model"|model) *(;|\r\n)/i
 
 /** Returns `undefined` if the body is not a multipart form. @throws CodedError `input.invalid` */

@@ -22,7 +22,7 @@ const http = process.getBuiltinModule('node:http')
 
 /** Marks the requests of a node, so that a model proxy at ollama's port is not taken for ollama. */
 export const VIA = '1.1 populi'
-/** Servers close unused connections after five seconds. */
+/** The idle timeout of a connection. It is below the five seconds after which servers close idle connections. */
 const UNUSED_MS = 4000
 const CHECK_EVERY_MS = 2000
 
@@ -180,7 +180,7 @@ export class ModelServer {
         },
       )
       request.on('error', ({ code }: NodeJS.ErrnoException) => {
-        // The server may have closed an unused connection at the moment when it was used again.
+        // Retry, because the server may have closed an idle keep-alive connection just as this request reused it.
         if (request?.reusedSocket && !isAnswered && cancel.reason === undefined)
           resolve(this.exchange(asked, sink, cancel))
         else if (code === 'ECONNREFUSED') reject(this.failure('nothing listens there', true))
@@ -193,7 +193,7 @@ export class ModelServer {
   }
 }
 
-/** The body comes from another node, so it may be anything. */
+/** Returns the body's model name, URL-encoded. The body may come from another node, so it is untrusted. */
 function modelIn(body: Buffer): string {
   const { model } = Object(valueAt(body))
   return encodeURIComponent(typeof model === 'string' ? model.toWellFormed() : '')
@@ -221,7 +221,7 @@ interface AnswerEnd {
 
 /**
  * Detects a complete answer when HTTP cannot. A server that sends neither a length nor chunks ends every answer by closing
- * the connection, and so does one that crashes. `undefined` for a type whose end cannot be recognised.
+ * the connection, which cannot be told from a crash. Returns `undefined` for a content type whose end cannot be recognised.
  */
 function answerEndOf(contentType: string): AnswerEnd | undefined {
   if (contentType.startsWith('application/json')) return new JsonOutline()

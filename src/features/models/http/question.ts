@@ -8,7 +8,7 @@ import { formWithModel, modelSpanIn } from './form.ts'
 
 export interface ParsedModelRequest extends ModelCall {
   readonly body: Buffer
-  /** As the client wrote it. `undefined` at routes whose clients know only one model. */
+  /** The model name as the client wrote it. `undefined` if the client omitted it, which some routes allow. */
   readonly model: string | undefined
   /** The byte range of the `model` value in the body. */
   readonly modelSpan: Span | undefined

@@ -26,7 +26,7 @@ export class Reply {
   /** The content type that was sent to the client. */
   private sentType: string | undefined
   private current: Answer | undefined
-  /** The last error that a server answered. The client gets it if no other server does better. */
+  /** The last error response of a server. It is sent to the client if no other server succeeds. */
   private declined: Answer | undefined
 
   constructor(response: ServerResponse, path: string) {
@@ -139,7 +139,7 @@ export class Reply {
 
   private endStream(error: string): void {
     const { path, response, sentType = '' } = this
-    // The events of these two routes have names.
+    // These two routes use named server-sent events.
     const name = path === '/v1/messages' || path === '/v1/responses' ? 'event: error\n' : ''
     if (sentType.startsWith(EVENTS)) response.end(`${name}data: ${error}\n\n`)
     else if (sentType.startsWith(LINES)) response.end(`${error}\n`)
@@ -152,7 +152,7 @@ const [LF, CR] = [10, 13]
 /** The length of `chunk` up to the end of its last complete line or event. */
 function completeBytes({ contentType, held }: Answer, chunk: Buffer): number {
   if (contentType.startsWith(LINES)) return chunk.lastIndexOf(LF) + 1
-  // A client plays speech while the rest is generated.
+  // Audio is forwarded at once, so that a client can play speech while the rest is generated.
   if (/^(audio\/|application\/octet-stream)/.test(contentType)) return chunk.length
   if (!contentType.startsWith(EVENTS)) return 0
   // The empty line that ends an event may have begun in an earlier chunk.

@@ -23,7 +23,7 @@ export interface ServerModel {
 export interface Inventory {
   readonly kind: 'ollama' | 'llama-server' | 'vLLM' | 'LM Studio' | 'other'
   readonly models: readonly ServerModel[]
-  /** The requests that unload what is loaded. Absent for a server that cannot unload. */
+  /** The requests that would unload all loaded models. Absent for a server that cannot unload. */
   readonly unloads?: readonly { readonly path: string; readonly body: object }[] | undefined
   /** The server lists its models, but rejects requests because the API key is missing or wrong. */
   readonly needsKey?: boolean | undefined

@@ -56,7 +56,7 @@ export class TranslatedAnswer implements AnswerSink {
     this.untranslatedBytes += chunk.length
     const text = this.guarded(() => this.splitter?.read(chunk) ?? '')
     if (text !== '') this.untranslatedBytes = 0
-    // The pieces of a streamed tool call are mostly framing, and the translator limits what it keeps of them.
+    // In a stream, only the incomplete event counts toward the limit. Streamed tool calls are mostly framing, and the translator limits their size itself.
     const isFraming = translation.isStream === true && this.failure === undefined
     if (
       (isFraming ? (this.splitter?.heldBytes ?? 0) : this.untranslatedBytes) > LIMITS.modelTranslatedBytesMax
@@ -134,7 +134,7 @@ class Whole implements Splitter {
 
 const LF = 10
 
-/** Model servers write the JSON of an event on one line. */
+/** Splits server-sent events by line, because model servers write each event's JSON on one line. */
 class Events implements Splitter {
   private readonly line: Whole
 
@@ -166,11 +166,11 @@ class Events implements Splitter {
   }
 }
 
-/** The objects in `{"data": [{…}]}`. */
+/** The nesting depth of the items in `{"data": [{…}]}`. */
 const ITEM_DEPTH = 3
 const PLACEHOLDER = Buffer.from('0')
 
-/** A document whose list may be too large to parse at once. */
+/** Splits a JSON document into its list items, because the list may be too large to parse at once. */
 class Items implements Splitter {
   private readonly item: Whole
   private readonly rest: Whole

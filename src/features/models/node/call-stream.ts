@@ -24,7 +24,7 @@ export const unexpectedFrameError = (kind: string): CodedError =>
 
 export class CallStream {
   readonly stream: Duplex
-  /** If it throws, the stream is reset. */
+  /** If this handler throws, the stream is reset. */
   onFrame: (kind: FrameKind, content: Buffer) => void = () => this.stream.destroy()
   onClose: () => void = () => undefined
   private readonly unsent: Uint8Array[] = []
@@ -53,7 +53,7 @@ export class CallStream {
         await this.send('data', piece.subarray(at, at + UPLOAD_SLICE_BYTES))
   }
 
-  /** Frames sent in the same tick are batched into one write. @returns as `AnswerSink.data` */
+  /** Frames sent in the same tick are batched into one write. @returns a promise to wait for if the stream's buffer is full. */
   send(kind: FrameKind, content: Uint8Array = NOTHING): Promise<void> | undefined {
     if (this.unsent.length === 0)
       queueMicrotask(() => this.stream.write(Buffer.concat(this.unsent.splice(0))))

@@ -62,7 +62,7 @@ export class Catalogue {
     this.aliases = new Map(Object.entries(aliases).map(([name, models]) => [modelKey(name), models]))
   }
 
-  /** Asks every server that can be reached. */
+  /** Polls every reachable server for its models. */
   async scan(): Promise<void> {
     await Promise.all([this.own.scan(), this.context.contacted().then(() => this.peers.scan())])
   }
@@ -128,7 +128,7 @@ export class Catalogue {
     remember(this.responses, responseId, key)
   }
 
-  /** The names for which a request can expect an answer. Those of rented machines end in `@machine`. */
+  /** The models that can answer a request soon. The names of models on rented machines end in `@machine`. */
   listed(model?: string): readonly ListedModel[] {
     const all = this.rank({}).filter(({ candidate }) => candidate.offer.isUnlisted !== true)
     const rented = all.flatMap(({ candidate: { node, offer } }) =>

@@ -24,12 +24,12 @@ export interface ModelsContext extends Omit<PeerContext, 'remote'> {
   readonly versionAt: (peer: PeerId) => number | undefined
   /** Whether a node has a protocol feature. */
   readonly knows: (peer: PeerId, feature: ProtocolFeature) => boolean
-  /** Whether a machine that is awake may be woken when it sleeps. */
+  /** Whether a machine can be woken once it has gone to sleep. */
   readonly isWakeable: (peer: PeerId) => boolean
   readonly wake: (peer: PeerId) => void
   readonly meta: MetaStore
   readonly starts: StartContext
   readonly refreshRecord: () => void
-  /** Keeps the machine awake until the request has settled, and settles like it. */
+  /** Keeps the machine awake until `request` has settled, and passes on its result or error. */
   readonly awakeDuring: (request: Promise<void>) => Promise<void>
 }

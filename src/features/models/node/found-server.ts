@@ -42,14 +42,14 @@ const LOADING_POLL_MS = 1000
 
 export class FoundServer extends OwnServer {
   problem: ServerProblem | undefined
-  /** Whether `models.servers` names it. */
+  /** Whether the setting `models.servers` lists this address. */
   isNamed = false
   /** True until the first poll has finished. Until then, the server may have any model. */
   isUnknown = true
   private readonly client = new ModelServer(this.id)
   private readonly port = Number(splitHostPort(this.id).port)
   private readonly processes = new ServerProcesses(this.port)
-  /** Kept while the server is stopped or loads, so that an error can name it. */
+  /** Kept while the server is stopped or loads, so that an error for one of its models can name the server. */
   private inventory: Inventory | undefined
   /** Fingerprints of the weights, keyed by `sourceOf`. */
   private weights = new Map<string, string | undefined>()
@@ -70,7 +70,7 @@ export class FoundServer extends OwnServer {
     return this.inventory?.unloads !== undefined
   }
 
-  /** A program of an unknown kind is asked only when a list or a request needs that, because a poll may disturb it. */
+  /** Whether periodic polls are safe. A poll may disturb a server of unknown kind, so that kind is polled only for a model list or a request. */
   get toleratesPolls(): boolean {
     return this.kind !== 'other' || this.problem?.is === 'absent' || this.inventory === undefined
   }
@@ -159,7 +159,7 @@ export class FoundServer extends OwnServer {
   }
 
   private async read(): Promise<void> {
-    // Another program may listen at the port now, and a restarted server may have another file.
+    // A new listening socket invalidates the cached kind and fingerprints, because the program or its model file may have changed.
     const isNew = await this.processes.renew()
     if (isNew) this.weights.clear()
     const wasStranger = !isNew && this.problem?.is === 'stranger'

@@ -36,7 +36,7 @@ export class GpuSharing implements ModelUse {
   /** GPUs that models must vacate, by uuid, each with the tasks that were using it at the time of the request. */
   private readonly wanted = new Map<string, { readonly tasks: readonly string[]; readonly stop: StopTimer }>()
   private readonly unloading = new Set<OwnServer>()
-  /** Servers that have unloaded for the machine's owner. A model that they load afterwards stays, because the owner requested it. */
+  /** Servers that have unloaded for the machine's owner. If such a server loads a model again, the owner has requested the model, so it stays loaded. */
   private readonly yielded = new Set<OwnServer>()
   private readonly besideTask = new Set<OwnServer>()
   private pids = ''
@@ -84,7 +84,7 @@ export class GpuSharing implements ModelUse {
     this.onChange()
   }
 
-  /** Takes the models off these GPUs, and keeps them off for a moment. */
+  /** Unloads the models from these GPUs, and prevents new loads for `WANTED_MS`. */
   clear(uuids: readonly string[]): void {
     const { gpus, scheduler } = this.context
     const movable = this.servers.filter(
@@ -237,7 +237,7 @@ export class GpuSharing implements ModelUse {
       : this.context.gpus.tasksOn(gpu.uuid).includes(id)
   }
 
-  /** A server without a model may keep a little memory, as a desktop does. */
+  /** Finds the server's process on a GPU. A server without a model is ignored while it uses no more than `gpu.desktopMib`. */
   private processOf(server: OwnServer, gpu: Gpu): DeviceProcess | undefined {
     const { gpuDesktopMib } = this.context.config
     return processesOn(gpu).find(
@@ -269,7 +269,7 @@ class OwnerUse {
   private readonly context: ModelsContext
   private readonly isServer: (process: DeviceProcess) => boolean
   private readonly sightings = new Map<string, Sighting>()
-  /** Finding an owner reads files, so it is done once for each poll of the driver and not for each request. */
+  /** Cached for each poll of the driver, because finding a process's owner reads files, which is too slow for every request. */
   private readonly users = new WeakMap<Gpu, readonly GpuUser[]>()
 
   constructor(context: ModelsContext, isServer: (process: DeviceProcess) => boolean) {

@@ -34,7 +34,7 @@ export const offerSchema = z.object({
   running: entry,
   ollamaVersion: name.optional(),
   isUnlisted: z.boolean().optional(),
-  /** `METHOD:HASH`. Two hashes of one method are equal for the same weights. */
+  /** `METHOD:HASH`. A fingerprint of the weights. Only fingerprints with the same method can be compared. */
   weights: name.optional(),
 })
 export type ModelOffer = Readonly<z.output<typeof offerSchema>>

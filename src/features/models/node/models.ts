@@ -71,7 +71,7 @@ export class Models {
     })
   }
 
-  /** For the node's record. */
+  /** The value of `models_version` in the node's record. */
   get version(): number | undefined {
     return this.shared?.own.version ?? this.versionAtRest
   }

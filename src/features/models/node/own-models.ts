@@ -25,9 +25,9 @@ import { StartedServer } from './started/started-server.ts'
 export type AddressedCall = ModelCall & Pick<ModelOffer, 'server' | 'name'>
 
 export const DEFAULT_SERVER_ADDRESSES = [11_434, 8080, 9931, 8000, 1234].map((port) => `127.0.0.1:${port}`)
-/** Scans are rare, because servers log every request. A list or an unknown model triggers one at once. */
+/** Scans are rare, because servers log every request. A request for the model list or for an unknown model triggers a scan at once. */
 const SCAN_EVERY_MS = 30_000
-/** A server that hangs delays a list by no more than this. */
+/** The longest time that a hung server can delay the model list. */
 const SCAN_TIMEOUT_MS = 1000
 /** An integrated GPU reports up to this much memory, and is no faster than the CPU. */
 const BUILT_IN_GPU_MIB = 2048
@@ -186,7 +186,10 @@ export class OwnModels {
     for (const server of this.servers) server.close()
   }
 
-  /** Handles `ollama stop`, only for an idle server that the node started: other servers would unload all their models, and an open request may be hours of work. */
+  /**
+   * Handles `ollama stop`. The server must have been started by the node, because other servers would unload all their models.
+   * The server must also be idle, because an open request may be hours of work.
+   */
   private async stopStarted(server: OwnServer, sink: AnswerSink): Promise<void> {
     if (server.task === undefined || !server.isIdle) {
       const why =
@@ -222,7 +225,7 @@ export class OwnModels {
     }
   }
 
-  /** A model that is half on a GPU is still faster than one on a processor. */
+  /** A model that is half on a GPU is still faster than a model on the CPU alone. */
   private fitsGpu({ task }: OwnServer, { sizeBytes = 0 }: ServerModel): boolean {
     const { gpus, others } = this.context.gpus.facts
     if (others.some(({ layer }) => layer === 'metal')) return true

@@ -27,7 +27,7 @@ const USUAL_LOAD_MS = 5000
 export interface Objection {
   readonly reason: Reason
   readonly text: string
-  /** Local requests also come from the owner, so they may use the server if no other one can answer. */
+  /** Set if the objection only protects the owner's GPU use. Local requests are the owner's too, so they may use the server as a last resort. */
   readonly sparesOwner?: boolean
 }
 
@@ -50,12 +50,12 @@ export abstract class OwnServer {
     this.onChange = onChange
   }
 
-  /** For a server that runs as a task: what it needs, and the task while there is one. */
+  /** For a server that runs as a task: the required resources, and the task's id while the task exists. */
   get task(): { readonly id: TaskId | undefined; readonly needs: Resources } | undefined {
     return undefined
   }
 
-  /** Read each time, so that a corrected file takes effect at the next poll. */
+  /** The API key. The file is read each time, so that a corrected file takes effect at the next poll. */
   protected get key(): string | undefined {
     if (this.keyFile === undefined) return undefined
     const path = this.keyFile

@@ -109,7 +109,7 @@ export class PeerOffers {
     }
   }
 
-  /** The record of a node that was restarted arrives a moment after its connection. */
+  /** Whether a node shares models. A known node without a record still counts, because after a restart its record arrives later than its connection. */
   private shares({ self, peer, isSubmitter, machine }: Candidate): boolean {
     if (self || isSubmitter) return false
     return this.context.versionAt(peer) !== undefined || (machine === undefined && this.known.has(peer))

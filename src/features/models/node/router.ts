@@ -31,10 +31,10 @@ import {
   type RequestWithModel,
 } from './translated-calls.ts'
 
-/** How often a waiting request looks for a server. This sends nothing while no offer changes. */
+/** How often a waiting request checks for a usable server. A check causes network traffic only if an offer has changed. */
 const RETRY_MS = 100
 
-/** Servers put the id of an answer before its text. */
+/** Only the start of a response is searched for its id, because servers put the id before the text. */
 const ID_WITHIN_BYTES = 4096
 const OVERLOADED = [429, 503]
 const REFUSALS: readonly string[] = ['models.refused', 'models.cannot_stop']
@@ -103,7 +103,7 @@ export class Router implements ModelService {
       } else if (!request.unloads && this.wakeFor(left)) {
         hasWoken = true
         await this.pause(cancel)
-        // An attempt to wake has a timeout of its own.
+        // Restart the request's timeout, because waking a machine has a separate timeout.
         waitsUntil = scheduler.now() + waitMs()
         tries.forgetRefusals()
       } else if (
@@ -182,7 +182,7 @@ export class Router implements ModelService {
     const { catalogue, own } = this.init
     const { node } = place
     const { server, name, ollamaVersion } = place.offer
-    // Only the failures of a server count against it, and not those of a translation.
+    // `hasFailed` lowers the server's rank, so translation errors do not set it.
     let [error, hasFailed]: [CodedError | undefined, boolean] = [undefined, false]
     let status = 200
     const ask: ModelServerLink['ask'] = async (call, sink) => {

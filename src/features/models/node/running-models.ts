@@ -10,7 +10,7 @@ import { OwnModels } from './own-models.ts'
 import { Router } from './router.ts'
 import { ServedCalls } from './served-calls.ts'
 
-/** A poll sends nothing while no list of models changes. */
+/** How often the model lists of wakeable machines are checked. Only a changed list causes network traffic. */
 const WAKEABLE_POLL_MS = 5000
 
 export class RunningModels {

@@ -11,7 +11,7 @@ const ITEM = z.tuple([z.string(), z.array(offerSchema)])
 
 export class SleeperOffers {
   private readonly context: ModelsContext
-  /** At most one for each entry of the roster. */
+  /** Offers by peer id. The size of the roster bounds this map. */
   private readonly known: Map<string, readonly ModelOffer[]>
 
   constructor(context: ModelsContext) {

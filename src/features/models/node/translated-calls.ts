@@ -72,7 +72,7 @@ async function translationFor(
     return answered((now) => emptyAnswer(model, path === '/api/chat' ? 'message' : 'response', 'unload', now))
   }
   if (path === '/api/show') {
-    // Editors ask this for every model of the list, so it must not start a server.
+    // Editors call `/api/show` for every listed model, so the call must not start a server.
     const props =
       isLoaded && offer.objection === undefined ? await propsOf(link).catch(() => undefined) : undefined
     return answered(() => `${JSON.stringify(buildShowAnswer(model, parseModelFacts(offer.entry, props)))}\n`)

@@ -17,7 +17,7 @@ interface ExportQueueInit {
 
 export class ExportQueue {
   readonly counts = { sent: 0, dropped: 0 }
-  /** Why items were last lost or held up; `undefined` when the collector has caught up since. */
+  /** Why items were last lost or held up; reset to `undefined` once the collector has caught up. */
   problem: string | undefined
   private readonly init: ExportQueueInit
   private readonly waiting: string[] = []

@@ -1,4 +1,4 @@
-/** Connects a node with its OpenTelemetry collector. Without one, the exporter is not loaded. */
+/** Connects a node with its OpenTelemetry collector. Without a collector, the exporter is not loaded. */
 
 import { settingsOf } from '../../../node/config/index.ts'
 import {

@@ -1,4 +1,4 @@
-/** Sends the traces of tasks and the audit log to an OpenTelemetry collector. A node without one does not load this file. */
+/** Sends the traces of tasks and the audit log to an OpenTelemetry collector. A node without a collector does not load this file. */
 
 import { hostname } from 'node:os'
 import type { Logger } from '../../../base/index.ts'

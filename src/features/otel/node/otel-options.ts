@@ -73,7 +73,7 @@ function destinationOf(
     )
     return undefined
   }
-  // A per-signal variable is a complete URL. Other endpoints get the signal's path, after removing one that the user pasted in.
+  // A per-signal variable is a complete URL. Other endpoints get the signal's path, which replaces a signal path that the user has included.
   if (endpoint !== undefined || !name('ENDPOINT').includes(signal))
     url.pathname = `${url.pathname.replace(/(\/v1\/(traces|logs))?\/*$/, '')}/v1/${signal.toLowerCase()}`
   return {

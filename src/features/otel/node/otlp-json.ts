@@ -40,7 +40,7 @@ export function spanJson(span: Span): string {
     name: cut(span.name),
     kind: KINDS[span.kind],
     startTimeUnixNano: nanos(startUnixMs),
-    // The wall clock may have been set back in between.
+    // The wall clock may have been set back during the span.
     endTimeUnixNano: nanos(Math.max(startUnixMs, endUnixMs)),
     attributes: listOf(
       failure === undefined ? span.attributes : { ...span.attributes, 'error.type': failure },

@@ -21,7 +21,7 @@ interface Stage {
   readonly change: TaskChange
   /** The state change that ended this stage. */
   readonly next: TaskChange
-  /** Why placement had last chosen a node. */
+  /** The reason code of the most recent placement. */
   readonly placedFor: string | undefined
 }
 

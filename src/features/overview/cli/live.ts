@@ -23,7 +23,7 @@ import {
 } from './state.ts'
 
 const POLL_MS = 2000
-/** Each poll of the models asks every model server. */
+/** Models are polled rarely, because each poll queries every model server. */
 const MODELS_POLL_MS = 10_000
 const PAUSE_MS_MIN = 500
 const DRAW_MS = 1000
@@ -115,12 +115,12 @@ export class LiveTop {
         this.problem = messageOf(thrown)
       }
       this.draw()
-      // Subtracts the request's duration, because without a leader it can be as long as the poll interval.
+      // Subtracts the request's duration, because a request in a mesh without a leader can take as long as the poll interval.
       await io.pause(Math.max(PAUSE_MS_MIN, POLL_MS - (io.now() - from)))
     }
   }
 
-  /** The ages on the screen advance even when no response comes. */
+  /** Redraws every second, so that the ages on the screen advance even when no response comes. */
   private async tick(): Promise<void> {
     while (!this.isOver) {
       await this.cli.io.pause(DRAW_MS)

@@ -92,7 +92,7 @@ export function machineRows(
     return { ...column, cells, width: Math.max(0, ...cells.map(widthOf)) }
   })
   columns = columns.filter((column) => column.width > 0)
-  // The last column can be cut.
+  // The last column can be truncated, so it needs at most `LAST_WIDTH_MIN`.
   const needed = (): number =>
     columns.reduce((sum, column, at) => {
       return sum + GAP + (at < columns.length - 1 ? column.width : Math.min(column.width, LAST_WIDTH_MIN))

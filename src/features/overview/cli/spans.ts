@@ -12,7 +12,7 @@ export interface Display {
   readonly isUnicode: boolean
 }
 
-/** The variables have the same precedence as in the C library. */
+/** The locale variables have the same precedence as in the C library. */
 export function hasUnicode({ env }: Pick<CliIo, 'env'>): boolean {
   const locale = [env['LC_ALL'], env['LC_CTYPE'], env['LANG']].find(
     (value) => value !== undefined && value !== '',

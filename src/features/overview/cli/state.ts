@@ -16,7 +16,7 @@ export interface TaskText {
   readonly lines: readonly string[]
 }
 
-/** Each of these is read only while it is on the screen. */
+/** Each list is fetched only while it is on the screen. */
 export interface Lists {
   readonly found?: { readonly tasks: readonly ListedTask[]; readonly notices: readonly string[] }
   readonly schedules?: readonly ScheduleSummary[]

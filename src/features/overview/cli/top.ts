@@ -26,7 +26,7 @@ export function addTop(cli: Cli, program: Command): void {
         import('./spans.ts'),
         import('./read-lists.ts'),
       ])
-      // Only an admin may list schedules, and the snapshot is useful without them.
+      // Errors are ignored, because only an admin may list schedules, and the snapshot is useful without these lists.
       const [schedules, models] = await Promise.all(
         (json ? [] : [readSchedules, readModels]).map((read) => read(cli).catch(() => undefined)),
       )

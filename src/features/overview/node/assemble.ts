@@ -17,7 +17,7 @@ interface Known {
   readonly self: NodeId
   readonly status: Pick<StatusView, 'authority' | 'problems'>
   readonly nodes: readonly NodeView[]
-  /** As the records of the machines list them. */
+  /** The GPUs from the machines' gossiped records. */
   readonly gpus: readonly NodeGpusView[]
   readonly reports: ReadonlyMap<string, Report>
 }

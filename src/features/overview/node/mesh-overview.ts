@@ -64,7 +64,7 @@ interface Asked {
   response: { readonly part: OverviewPart; readonly at: number } | undefined
 }
 
-/** A rented worker must not learn the names of tasks. */
+/** Restricted to submitting roles, because a rented worker must not learn the names of tasks. */
 const READ_PART = peerRequest('overview.part', {
   roles: SUBMITTING_ROLES,
   input: EMPTY_BODY,
@@ -163,7 +163,7 @@ export class MeshOverview {
     })
   }
 
-  /** Never rejects. A machine that gives no proper answer is shown as one that does not answer. */
+  /** Never rejects. A failed request or an invalid response is shown as `no_answer`. */
   private async askOne(peer: PeerId): Promise<void> {
     const { node, clock } = this.init
     const asked: Asked = { at: clock.now(), isOpen: true, response: this.asked.get(peer)?.response }
@@ -189,7 +189,7 @@ export class MeshOverview {
     const { response, at, isOpen } = asked
     const hasAnswered = response !== undefined && response.at >= at
     const now = this.init.clock.now()
-    // Another viewer's request may have been sent just now.
+    // An open request is not late at once, because another viewer may have triggered it just now.
     const isLate = !hasAnswered && (!isOpen || now - at >= WAIT_MS / 2)
     return {
       part: response?.part,

@@ -97,7 +97,7 @@ const placesOf = ({ verdicts }: PlacementPlan) =>
     .slice(0, LIMITS.overviewPlacesMax)
     .map(({ nodeId: node, conditions }) => ({ node, conditions }))
 
-/** The wall clock may have been set back. */
+/** Never negative, even if the wall clock was set back. */
 const age = (at: UnixMs, now: UnixMs): number => Math.max(0, Math.round(now - at))
 
 /** Drops tasks from the end of the list until the report fits the size limit. */

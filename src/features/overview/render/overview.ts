@@ -168,8 +168,8 @@ function gpuName(start: string, machines: OverviewView['machines']): string | un
 }
 
 /**
- * The remote submitter to send a cancel to, which also works with version 0.2. `undefined`: cancel through this node, which finds the
- * worker if the submitter is unreachable.
+ * Returns the task's submitter if that is another machine and online. A cancel sent directly there also works with version 0.2.
+ * Otherwise returns `undefined`: the local node then handles the cancel, and finds the worker if the submitter is unreachable.
  */
 export const findCancelNode = ({ submitter }: MeshTaskView, { machines }: OverviewView): string | undefined =>
   machines.find((one) => one.nodeId === submitter && !one.self && isMachineOnline(one))?.nodeId

@@ -1,4 +1,4 @@
-/** The artifacts of a task. Pictures are shown in `img`, where an SVG can run no script, and everything else as text or not at all. */
+/** The artifacts of a task. Images use `img`, in which an SVG cannot run scripts. Other files are shown as plain text or not at all. */
 
 import type { VNode } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'

@@ -7,11 +7,11 @@ import { linkTo, usePolledCall } from '../live.ts'
 import { Sentence } from '../parts.tsx'
 import { NodeErrorBanner, SLOW_TIMEOUT_MS } from './parts.tsx'
 
-/** Each poll reads megabytes of output. */
+/** Curves are polled rarely, because each poll reads megabytes of output. */
 const POLL_MS = 10_000
-/** Further curves have the same colours, and are dashed. */
+/** If there are more curves than colours, the colours repeat with dashed lines. */
 const COLOURS = ['cyan', 'orange', 'green', 'purple', 'red', 'dim']
-/** The coordinates of the chart run from 0 to this. */
+/** The width and height of the chart in SVG coordinates. */
 const SIDE = 1000
 const INTERVALS_MAX = 6
 /** Tolerance that keeps rounding errors from adding a tick when a value lies exactly on one. */

@@ -32,7 +32,7 @@ export function TaskOutput({ taskId, name, lines, scene }: OutputProps): VNode {
   )
 }
 
-/** A search reads all output, so it is not repeated. */
+/** Searches once instead of polling, because a search reads the task's whole output. */
 function Matches(asks: { taskId: string; text: string }): VNode {
   const { value, failure } = usePolledCall('search', asks, {
     timeoutMs: SLOW_TIMEOUT_MS,

@@ -95,6 +95,6 @@ export function Output({ text, follows = true }: { text: string; follows?: boole
     pre.textContent = text
     if (follows) pre.scrollTop = pre.scrollHeight
   })
-  // biome-ignore lint/a11y/noNoninteractiveTabindex: The keyboard must be able to scroll it.
+  // biome-ignore lint/a11y/noNoninteractiveTabindex: The keyboard must be able to scroll the output.
   return <pre ref={element} tabIndex={0} />
 }

@@ -52,8 +52,8 @@ export const UNKNOWN_DETAILS = {
 } as const
 
 /**
- * Clients silently drop tools and images if a model lacks the capability. So both are advertised unless the server denies them, and a
- * server that lacks them returns an error.
+ * Clients silently drop tools and images if a model lacks the capability. So both capabilities are advertised unless the server
+ * denies them. If the server lacks one after all, the client at least gets an error.
  */
 export const buildShowAnswer = (name: string, facts: ModelFacts): object => ({
   modelfile: '',

@@ -27,7 +27,7 @@ interface OpenCall {
   readonly name: string
 }
 
-/** OpenAI's dialect links a result to its call by an id. Most clients of ollama give only the tool's name, or the order. */
+/** OpenAI's dialect links a result to its call by an id. Most clients of ollama send no id, so results are matched by tool name or by order. */
 export function openAiMessages(messages: readonly Message[]): readonly object[] {
   let ids = 0
   // Mistral's chat templates require ids of nine letters or digits.

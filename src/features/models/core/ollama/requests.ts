@@ -32,7 +32,7 @@ export interface Translation {
 
 const [text, number, flag] = [z.string().nullish(), z.number().nullish(), z.boolean().nullish()]
 
-/** ollama ignores unknown options too. Those for loading, such as `num_ctx`, are fixed by the server's command line. */
+/** Unknown options are dropped, as ollama does. Load-time options, such as `num_ctx`, are fixed by the server's command line. */
 const optionsSchema = z.object({
   seed: number,
   temperature: number,
@@ -138,7 +138,7 @@ function chat(
     response_format: format ? responseFormat(format, target) : undefined,
     reasoning_effort,
     chat_template_kwargs: think == null ? undefined : { enable_thinking: think !== false, reasoning_effort },
-    // Without this number, llama-cpp-python gives no probabilities, and llama-server gives twenty for each token.
+    // Without `top_logprobs`, llama-cpp-python gives no probabilities, and llama-server gives twenty for each token.
     ...(logprobs && { logprobs, top_logprobs: top_logprobs || 1 }),
     // vLLM needs these flags to continue a final assistant message. llama-server and ollama do so by default.
     ...(prefill &&
@@ -164,7 +164,7 @@ const openAiTool = ({
   },
 })
 
-/** llama-server enforces `json_object` only with a schema beside it, and LM Studio does not know it. */
+/** llama-server enforces `json_object` only if a schema is given too. LM Studio does not support `json_object`. */
 function responseFormat(format: object | 'json', { kind }: Target): object {
   const schema = format === 'json' ? { type: 'object' } : format
   return format === 'json' && kind !== 'LM Studio'

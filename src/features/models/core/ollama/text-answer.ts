@@ -52,7 +52,7 @@ interface TextInit {
   readonly model: string
   readonly field: Field
   readonly isStream: boolean
-  /** The beginning of the answer that the client has given. */
+  /** The start of the answer, which the client has supplied for the model to continue. */
   readonly prefill: string
 }
 
@@ -65,7 +65,7 @@ interface Piece {
 
 const nothing = (): Piece => ({ content: '', thinking: '', logprobs: [] })
 
-/** A placeholder, because some clients require a `context`. A request that sends it back is rejected rather than losing the conversation. */
+/** A placeholder, because some clients require a `context`. A request that sends the placeholder back is rejected, because the conversation would be lost silently. */
 const NO_CONTEXT = [0]
 
 export class TextAnswer implements AnswerTranslator {

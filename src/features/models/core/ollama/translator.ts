@@ -13,7 +13,7 @@ export interface AnswerTiming {
 export interface AnswerTranslator {
   /** Takes an event of a stream, or the whole document. */
   part(json: unknown, now: AnswerTiming): string
-  /** If present, it takes each item of the document's list before `part` gets the rest. */
+  /** Translates one item of the document's list. If this method exists, `part` gets only the rest of the document, after all items. */
   item?(json: unknown): string
   end(now: AnswerTiming): string
 }
@@ -21,7 +21,7 @@ export interface AnswerTranslator {
 /** The message says what is wrong with the answer. It may quote the prompt, so it is never logged. */
 export class BadAnswer extends Error {}
 
-/** The places where llama-server and OpenAI, whisper.cpp, vLLM and FastAPI put the text of an error. */
+/** Finds the error message in the response formats of llama-server and OpenAI, whisper.cpp, vLLM and FastAPI. */
 export function errorTextOf(json: unknown): string | undefined {
   const { error, message, detail } = Object(json)
   const text: unknown = [error?.message, error, message, detail].find((one) => typeof one === 'string')

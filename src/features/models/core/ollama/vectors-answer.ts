@@ -41,7 +41,7 @@ export class VectorsAnswer implements AnswerTranslator {
     if (!('embedding' in Object(json))) return ''
     const { index = this.sent, embedding } = parseAnswerPart(itemSchema, json)
     if (index !== this.sent || index >= this.init.count) throw new BadAnswer('its vectors are out of order')
-    // ollama cuts a vector to `dimensions` in the same way, and llama-server ignores that field.
+    // llama-server ignores `dimensions`, so the vector is truncated here, as ollama would do.
     const vector = this.init.isLegacy
       ? embedding
       : normalized(embedding.slice(0, this.init.dimensions || undefined))

@@ -19,7 +19,7 @@ import {
 import { Ollama } from './ollama.ts'
 
 const TIMEOUT_MS = 10_000
-/** The source asks its ollama, whose disk may be busy. */
+/** Long, because the source must first query its ollama, whose disk may be busy. */
 const OFFER_TIMEOUT_MS = 90_000
 const RETRY_MS = 1000
 
@@ -128,7 +128,7 @@ export class CopyCommand {
     throw new CodedError('models.ambiguous', { model: first.name, one, other: two, target: nameOf(target) })
   }
 
-  /** The models of this machine's ollama, and then those that the others share. A rented machine is a source only by name. */
+  /** The models of this machine's ollama, followed by the models that other machines share. Rented machines are skipped, because the user must name them. */
   private async holders(model: string): Promise<readonly Holder[]> {
     const { context } = this
     const { rpc, transport, versionAt } = context
@@ -152,7 +152,7 @@ export class CopyCommand {
     const sharing = context
       .nodes()
       .filter(({ self, status, surface }) => !self && status === 'alive' && surface !== 'cloud')
-      // The record of a machine that has just begun to share may not have arrived.
+      // Every connected machine is asked, because its record may not show yet that it has begun to share.
       .filter(({ peer, connected }) => connected || versionAt(peer) !== undefined)
       .sort((one, other) => one.nodeId.localeCompare(other.nodeId, 'en'))
     return (await Promise.all([own(), ...sharing.map(({ peer }) => shared(peer))])).flat()
@@ -182,7 +182,7 @@ export class CopyCommand {
         await report({ type: 'progress', blobs: answer.blobs })
       if (answer.copied !== undefined) return answer.copied
       if (!answer.isWaiting || isOffering) continue
-      // A source that was restarted has forgotten its offer.
+      // Request the offer again, because a restarted source has forgotten it.
       isOffering = true
       void rpc
         .request(source, OFFER_MODEL, { model: request.model, to: target }, OFFER_TIMEOUT_MS)

@@ -68,7 +68,7 @@ export class IncomingModel {
     return !this.isOver && !this.ending.signal.aborted
   }
 
-  /** ollama drops the file that is incomplete, and keeps the others for the next copy. */
+  /** Aborts the copy. ollama drops the incomplete file, and keeps the complete files for the next copy. */
   stop(reason: CodedError): void {
     this.ending.abort(reason)
   }
@@ -77,7 +77,7 @@ export class IncomingModel {
     if (peer === this.source) this.attempt.abort()
   }
 
-  /** The fields of most errors. */
+  /** The names that most error messages of a copy contain. */
   private get names(): { model: string; node: string; source: string } {
     return { model: this.request.model, node: this.context.self, source: this.context.nameOf(this.source) }
   }

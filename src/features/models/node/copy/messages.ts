@@ -17,7 +17,7 @@ export const ollamaName = typedName.regex(/^\w[\w.:-]*(\/\w[\w.:-]*){0,2}$/)
 const digest = z.string().regex(/^sha256:[0-9a-f]{64}$/)
 const text = z.string().max(LIMITS.modelTextsBytesMax)
 
-/** Hashes of the parts of a model as ollama shows them. Manifests cannot be compared, because each ollama writes its own. */
+/** Hashes of a model's parts from `/api/show`, for comparing two models. Manifests cannot be compared, because each ollama writes its own. */
 const traitsSchema = z.record(
   z.enum([
     'weights',
@@ -95,7 +95,7 @@ const receiveRequest = offered.extend({
   id,
   from: id,
   replaces: z.boolean(),
-  /** The command has seen progress, so the target waits for a source that it cannot reach. */
+  /** Whether the command has seen the copy begin. If so, the target waits for an unreachable source instead of failing. */
   hasBegun: z.boolean(),
 })
 export type ReceiveRequest = z.output<typeof receiveRequest>

@@ -21,7 +21,7 @@ const manifestSchema = z.object({ config: layerSchema, layers: z.array(layerSche
 const configSchema = recipeSchema.shape.fields.pick({ renderer: true, parser: true, requires: true })
 
 const BLOB_KINDS = ['model', 'projector', 'adapter']
-/** ollama ignores `embed`. */
+/** The layers that contain text. `embed` is accepted but not copied, because ollama ignores it. */
 const TEXT_KINDS = ['template', 'prompt', 'system', 'license', 'params', 'messages', 'embed']
 
 const kindOf = ({ mediaType }: Layer): string => mediaType.replace('application/vnd.ollama.image.', '')
@@ -84,7 +84,7 @@ class Store {
     this.node = node
   }
 
-  /** A short name leaves out the host and the namespace, which are folders of the store. */
+  /** Returns the manifest's path. The path includes the registry host and the namespace, which a short model name omits. */
   async manifestOf(model: string): Promise<string> {
     const [last = '', namespace = 'library', named] = model.split('/').reverse()
     const [name = '', tag = 'latest'] = last.split(':')
@@ -114,7 +114,10 @@ class Store {
     return new CodedError('models.store_unreadable', { node: this.node, path, reason })
   }
 
-  /** Folders below an inaccessible one cannot be checked, so the suggested command grants access to all. Unlike joining a group, an ACL needs no new login. */
+  /**
+   * Throws the error for an unreadable path. For a permission error, it suggests `setfacl`, which needs no new login, unlike joining
+   * a group. The command covers all folders below the first inaccessible one, because their permissions cannot be checked.
+   */
   private async fail(path: string, cause: unknown): Promise<never> {
     if (Object(cause).code !== 'EACCES') throw this.unreadable(path, describeFileError(cause))
     const closed: string[] = []

@@ -117,7 +117,7 @@ export class Ollama {
   }
 
   /**
-   * Makes a model of blobs that ollama has. It replaces one of the same name.
+   * Makes a model of blobs that ollama has. A model with the same name is replaced.
    * @param isPlain keeps ollama from adding the template and stop words that it derives from the weights.
    */
   create(
@@ -139,7 +139,7 @@ export class Ollama {
     return this.send('POST', '/api/create', body, Number.POSITIVE_INFINITY)
   }
 
-  /** No route deletes a blob, so this creates a temporary model from the blobs. Deleting it removes those that no other model uses. */
+  /** No route deletes a blob, so this creates a temporary model from the blobs. Deleting the model removes the blobs that no other model uses. */
   async discard(blobs: readonly ModelBlob[]): Promise<void> {
     const model = `populi-discarded-${randomBytes(4).toString('hex')}`
     await this.create(model, { blobs: blobs.map((blob) => ({ ...blob, isAdapter: false })), fields: {} })

@@ -1,6 +1,6 @@
 /**
  * The target's side of model copies. A model is received once, however many commands follow its progress. The copy is cancelled when the
- * last command ends, but continues if they merely stop polling, because only their own link may be down.
+ * last command ends, but not when the commands merely stop polling: the link from source to target may still work.
  */
 
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId } from '../../../../base/index.ts'
@@ -16,7 +16,7 @@ import { type CopyContext, requireBelowLimit } from './context.ts'
 import { IncomingModel } from './incoming-model.ts'
 import { END_RECEIVE, RECEIVE_MODEL, type ReceiveRequest } from './messages.ts'
 
-/** An answer waits this long for the end of the copy. */
+/** A poll waits this long for the copy to end before it returns the progress. */
 const LONG_POLL_MS = 250
 /** A command that has not polled for this long no longer prevents others from cancelling or replacing the copy. */
 const FOLLOWING_MS = 3000

@@ -1,4 +1,4 @@
-/** Chooses the machines for the helpers of a server: all of them, or none. */
+/** Chooses the machines for the helpers of a server. Either every helper gets a machine, or none does. */
 
 import { CodedError, LIMITS, type Reason, type Resources, toCodedError } from '../../../../base/index.ts'
 import type { RunRequest } from '../../../../node/control/index.ts'

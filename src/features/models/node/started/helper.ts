@@ -20,7 +20,7 @@ export interface Helper {
 export const addressesOf = (helpers: readonly Helper[]): string | undefined =>
   helpers.map(({ localPort }) => `127.0.0.1:${localPort}`).join() || undefined
 
-/** Without this, `--split-mode tensor` makes each helper listen on all interfaces for other helpers, which cannot find it anyway. */
+/** Without this variable, `--split-mode tensor` makes each helper listen on all interfaces for other helpers, which cannot find it anyway. */
 export const SERVER_ENV = { GGML_RPC_NO_COMM: '1' }
 
 /** Finds a helper without a connection. llama-server skips a helper with a different protocol version, and then runs on the CPU. */

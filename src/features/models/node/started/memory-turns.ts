@@ -6,7 +6,7 @@ import { serverToStop } from '../../../../placement/index.ts'
 import type { StartContext } from './context.ts'
 import type { ServerRun } from './run.ts'
 
-/** The rest is for the contexts of the models, and for other programs. */
+/** The default share of memory for model servers. The rest is left for the models' contexts and for other programs. */
 const SHARE_OF_MACHINE = 0.75
 
 const TURN_CHECK_MS = 50

@@ -1,4 +1,4 @@
-/** The files of a server of `[models.start]`: those that come from other machines, and the size of its weights. */
+/** The files of a server of `[models.start]`: fetches them from other machines, and measures the size of the weights. */
 
 import { once } from 'node:events'
 import { mkdir, readdir, rename, rmdir, stat } from 'node:fs/promises'
@@ -68,10 +68,10 @@ async function fetchTo(run: ServerRun, file: RemoteFile, path: string): Promise<
 }
 
 const WEIGHTS = /\.(gguf|bin|safetensors|onnx|llamafile)$/i
-/** llama.cpp is given the first part of a split model. */
+/** Captures the number of parts of a split model. A llama.cpp command names only the first part. */
 const PARTS = /-00001-of-(\d{5})\.gguf$/
 
-/** Only these programs are checked, because others may mean a path in a container. With a `DOWNLOADS` option, llama-server fetches the file itself. */
+/** Only these programs are checked, because the model path of another program may be inside a container. With a `DOWNLOADS` option, llama-server fetches the file itself. */
 const READS_LOCAL_FILE = /(^|\/)(llama|whisper)-server$/
 const DOWNLOADS = /^(-mu|-dr|-hfr?|--model-url|--docker-repo|--hf-repo)$/
 

@@ -8,7 +8,7 @@ import type { ModelsContext } from '../context.ts'
 import type { HelperPlace } from './helper-choice.ts'
 
 const READY_CHECK_MS = 100
-/** Long enough for an idle model to be evicted. After this time, the request goes to another server or is retried. */
+/** How long a task may stay queued, which is enough to evict an idle model. After this time, the request goes to another server or is retried. */
 const QUEUED_MS = 10_000
 
 export class ServerRun {
@@ -67,7 +67,7 @@ export class ServerRun {
     this.cause ??= cause
     this.ready.reject(cause)
     this.ending.abort(cause)
-    // llama-server frees its memory on the helpers when it stops, and crashes if they are gone.
+    // In an orderly stop, the helpers end last: llama-server frees its memory on them as it exits, and crashes if they are gone.
     const isOrderly = cause.code === 'models.refused' && this.task !== undefined
     if (isOrderly) void this.task?.done.then(() => this.endingHelpers.abort())
     else this.endingHelpers.abort()

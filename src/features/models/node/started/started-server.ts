@@ -140,7 +140,7 @@ export class StartedServer extends OwnServer {
     }
   }
 
-  /** The server's processes are attributed to its task instead. */
+  /** Always false, because the server's processes are attributed to its task. */
   owns(): boolean {
     return false
   }
