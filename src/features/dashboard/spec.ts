@@ -28,20 +28,20 @@ export type PageRight = (typeof PAGE_RIGHTS)[number]
 const rights = list(z.enum(PAGE_RIGHTS))
 
 /** How a browser reaches the dashboard. If neither field is set, it uses loopback. */
-const waySchema = z.object({
+const accessRouteSchema = z.object({
   /** The interface of an overlay network. */
   on: optional(text.max(LIMITS.idBytesMax)),
   /** The address of a tunnel or proxy that leads to the page's port on loopback. */
   via: optional(z.url({ protocol: /^https$/ }).max(LIMITS.addressBytesMax)),
 })
-export type PageAccessRoute = z.infer<typeof waySchema>
+export type PageAccessRoute = z.infer<typeof accessRouteSchema>
 
-const pageLinkRequestSchema = waySchema.extend({
+const pageLinkRequestSchema = accessRouteSchema.extend({
   /** Absent: all rights. */
   may: optional(rights),
   /** Defaults to the previously used port. */
   port: optional(count.max(65_535)),
-  /** The link works only in a browser of this account, so other accounts gain nothing if they see it. */
+  /** A user id. The link then works only in that user's browser, and is useless to other users who see it. */
   account: optional(count),
 })
 export type PageLinkRequest = z.infer<typeof pageLinkRequestSchema>
@@ -55,7 +55,7 @@ const pageLinkSchema = z.object({
 })
 export type PageLinkView = z.infer<typeof pageLinkSchema>
 
-export const browserSchema = waySchema.extend({
+export const browserSchema = accessRouteSchema.extend({
   id: count,
   /** Such as `Firefox on Android`. */
   name: text,
@@ -135,7 +135,7 @@ export interface PageCalls {
       isFinal: boolean
     }
   }
-  /** `node`: the other machine that is asked to stop its task. */
+  /** `node` names the task's submitter, if the request must go to another machine. */
   stop: { asks: { taskId: string; node: string | undefined }; gets: object }
   retry: { asks: { taskId: string; onlyFailed: boolean }; gets: { taskId: string } }
   drain: { asks: { node: string; on: boolean }; gets: OrderView }

@@ -24,13 +24,6 @@ import {
 } from '../../node/control/index.ts'
 import { ADMIN, ALL } from '../../node/roles/index.ts'
 
-const busyGpuSchema = gpuSchema.extend({
-  /** Absent where only the record of the machine is known. */
-  hour: optional(gpuHourSchema),
-})
-
-const loadShape = nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape
-
 const spaceSchema = z.object({ bytes: number, freeBytes: number })
 
 const usageSchema = z.object({
@@ -43,8 +36,17 @@ const usageSchema = z.object({
 })
 export type UsageView = z.infer<typeof usageSchema>
 
+/** The fields that a machine reports and the overview passes on unchanged. */
+const loadShape = {
+  ...nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape,
+  /** `hour` is absent if only the machine's gossiped record is known. */
+  gpus: list(gpuSchema.extend({ hour: optional(gpuHourSchema) })),
+  /** Absent for a machine that has not reported, or has an older version. */
+  usage: optional(usageSchema),
+}
+
 const waitsSchema = z.object({
-  /** How many tasks of the same submitter come before it. */
+  /** How many tasks of the same submitter are ahead of this task in the queue. */
   ahead: absent(count),
   /** The machines with the fewest unmet conditions, each with those conditions. */
   places: list(z.object({ node: nodeIdField, conditions: list(text) })),
@@ -57,7 +59,7 @@ const taskShape = {
   state: taskState,
   node: absent(nodeIdField),
   leaseId: absent(leaseIdField),
-  /** The machine on which the user created the task. Set only if it was handed over to a keeper. */
+  /** The machine on which the user created the task. Set only if the task was handed over to a keeper. */
   typedOn: optional(nodeIdField),
   /** A code of the reason vocabulary. */
   reason: absent(text),
@@ -72,8 +74,6 @@ const reportedTaskSchema = z.object({ ...taskShape, createdAgoMs: count, inState
 /** One machine's report to another. Times are ages, because their clocks may differ. */
 export const overviewPartSchema = z.object({
   ...loadShape,
-  gpus: list(busyGpuSchema),
-  usage: optional(usageSchema),
   tasks: list(reportedTaskSchema),
   /** Tasks that have ended lately, the newest first. */
   ended: list(reportedTaskSchema),
@@ -94,9 +94,6 @@ export type OverviewPart = z.infer<typeof overviewPartSchema>
 
 const machineSchema = nodeSchema.extend({
   ...loadShape,
-  gpus: list(busyGpuSchema),
-  /** Absent for a machine that has not reported, or has an older version. */
-  usage: optional(usageSchema),
   /** The source of the machine's GPUs and tasks. */
   figures: z.object({
     /** `told` is the machine's own report. `record` is its gossiped record, which has no load and no tasks. */
@@ -115,7 +112,7 @@ const meshTaskSchema = z.object({
   /** The machine that manages the task: its keeper, or else the machine on which the user created it. */
   submitter: nodeIdField,
   createdUnixMs: unixMsField,
-  /** The time at which it entered its state. */
+  /** The time at which the task entered its current state. */
   sinceUnixMs: unixMsField,
 })
 export type MeshTaskView = z.infer<typeof meshTaskSchema>

@@ -6,16 +6,16 @@
  * - A time that is repeated is due the first time.
  * - A pattern for all hours of the day follows real time, so it has neither a gap nor a double run.
  */
+
 import { Cron, CronPattern } from 'croner'
 import { LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
 import { findClosestWord, mapKind, parseValueOrThrow, Refused, wordKind } from '../../base/values/index.ts'
-import { dialectWarning } from './dialects.ts'
+import { dialectWarning, isWildcardField, WEEKDAYS } from './dialects.ts'
 
 const SECOND_MS = 1000
 /** No zone changes its clocks twice within two days. */
 const DAY_MS = 86_400_000
 const NEVER = Number.POSITIVE_INFINITY
-const WEEKDAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat']
 const SYNTAX = { mode: '5-or-6-parts', sloppyRanges: true } as const
 
 export const CRON = wordKind(
@@ -36,7 +36,7 @@ export const CRON = wordKind(
 export const ZONE = wordKind('a time zone such as Europe/Berlin or UTC', (text) => {
   try {
     const { timeZone } = offsetFormat(text).resolvedOptions()
-    // ICU answers with the former names of some cities, such as Calcutta for Kolkata.
+    // Take only the capitalisation from ICU, which returns the former names of some cities, such as Calcutta for Kolkata.
     return timeZone.toLowerCase() === text.toLowerCase() ? timeZone : text
   } catch {
     const zones = Intl.supportedValuesOf('timeZone')
@@ -46,7 +46,7 @@ export const ZONE = wordKind('a time zone such as Europe/Berlin or UTC', (text) 
   }
 })
 
-/** ICU reads other abbreviations as Java does, so BST is Bangladesh, and EST and MST have no summer time. */
+/** The unambiguous zone abbreviations. ICU reads others as Java does: BST is Bangladesh, and EST and MST have no daylight saving time. */
 const CLEAR_ABBREVIATIONS = /^(UTC|UCT|GMT|CET|EET|MET|WET|HST|JST|PST|PRC|ROC|ROK)$/i
 const MEANT_ZONES: Readonly<Record<string, string>> = {
   BST: 'Europe/London',
@@ -72,12 +72,12 @@ export const STRICT_ZONE = mapKind(ZONE, (zone) => {
 export function applyCrontabDayRule(cron: string): string {
   const fields = cron.split(' ')
   const [day = '*', , weekday = '*'] = fields.slice(-3)
-  const isFree = (field: string): boolean => field === '*' || field === '?'
-  if (fields.length < 5 || isFree(day) || isFree(weekday) || weekday.startsWith('+')) return cron
+  if (fields.length < 5 || isWildcardField(day) || isWildcardField(weekday) || weekday.startsWith('+'))
+    return cron
   return day.startsWith('*') || weekday.startsWith('*') ? fields.with(-1, `+${weekday}`).join(' ') : cron
 }
 
-/** Sunday is both 0 and 7, and programs disagree on which of them ends these ranges. */
+/** Suggests a fix for an ambiguous weekday range. Sunday is both 0 and 7, and cron programs disagree on which number ends a range. */
 function unclearWeekday(term: string): string | undefined {
   const [, first = '', step] = /^\+?(\w+)\/(\d+)$/.exec(term) ?? []
   const from = /\d/.test(first) ? Number(first) : WEEKDAYS.indexOf(first)
@@ -172,7 +172,7 @@ export class Timetable {
     return (this.readings.nextRun(new Date(reading))?.getTime() ?? NEVER) - offsetMs
   }
 
-  /** Searches the previous day too, because a clock change affects due times after it for the length of the shift. */
+  /** Finds a change of the UTC offset on `day` or the day before. A change late on the day before can still shift due times on `day`. */
   private changeAround(day: number): Change {
     if (this.known?.day === day) return this.known.change
     let [early, at] = [(day - 1) * DAY_MS, (day + 1) * DAY_MS]

@@ -24,8 +24,8 @@ interface KeepAwakeInit {
 
 export class KeepAwake {
   private readonly init: KeepAwakeInit
-  private readonly work = new Demand()
-  private readonly openTasks = new Demand()
+  private readonly work = new ActivityPeriod()
+  private readonly openTasks = new ActivityPeriod()
   private readonly held = new Map<LockKind, () => void>()
   /** When to retry each kind of lock that has failed. */
   private readonly retryAt = new Map<LockKind, number>()
@@ -56,7 +56,7 @@ export class KeepAwake {
     return this.wasDenied
   }
 
-  /** Counts as work until `request` has settled. */
+  /** Keeps the machine awake, as for a running task, until `request` has settled. */
   async during(request: Promise<void>): Promise<void> {
     this.requests += 1
     this.notice()
@@ -148,7 +148,7 @@ export class KeepAwake {
 }
 
 /** Merges bursts of activity into one period, so that many short tasks share one sleep lock. Pure. */
-class Demand {
+class ActivityPeriod {
   private firstAt = Number.NEGATIVE_INFINITY
   private lastAt = Number.NEGATIVE_INFINITY
 

@@ -16,7 +16,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Clock, type EventKind, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
+import { type Clock, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import { LineRing } from '../../store/index.ts'
 import {
   type EventNotice,
@@ -156,7 +156,7 @@ export class EventLog implements EventSink {
     }
   }
 
-  /** Resolves when everything recorded so far was handed to the system. Later events stay in memory. */
+  /** Resolves when all events so far have been written to the files, without an fsync. Later events stay in memory. */
   async close(): Promise<void> {
     this.closing.abort()
     for (const lane of this.lanes) {
@@ -226,9 +226,8 @@ function newest(ring: EventRing, query: EventQuery): NodeEvent[] {
 }
 
 function fits(event: NodeEvent, { kinds, node, sinceUnixMs }: EventQuery): boolean {
-  const isOfKind = (kind: EventKind): boolean => kinds.length === 0 || kinds.includes(kind)
   return (
-    isOfKind(event.kind) &&
+    (kinds.length === 0 || kinds.includes(event.kind)) &&
     (node === undefined || event.node === node) &&
     (sinceUnixMs === undefined || event.atUnixMs >= sinceUnixMs)
   )

@@ -1,8 +1,9 @@
 /** The HTTP client for one model server of this machine. */
+
 import { once } from 'node:events'
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { splitHostPort } from '../../../base/values/index.ts'
 import { JsonOutline, valueAt } from './body-fields.ts'
 import {
@@ -21,7 +22,7 @@ const http = process.getBuiltinModule('node:http')
 
 /** Marks the requests of a node, so that a model proxy at ollama's port is not taken for ollama. */
 export const VIA = '1.1 populi'
-/** Servers close unused connections after five seconds. */
+/** The idle timeout of a connection. It is below the five seconds after which servers close idle connections. */
 const UNUSED_MS = 4000
 const CHECK_EVERY_MS = 2000
 
@@ -101,8 +102,8 @@ export class ModelServer {
     const chunks: Buffer[] = []
     let [status, bytes] = [0, 0]
     const sink: AnswerSink = {
-      head: (told) => {
-        status = told
+      head: (received) => {
+        status = received
       },
       data: (chunk) => {
         chunks.push(chunk)
@@ -114,22 +115,13 @@ export class ModelServer {
     await this.exchange({ path, body: body && Buffer.from(JSON.stringify(body)) }, sink, cancel).finally(() =>
       clearTimeout(timer),
     )
-    try {
-      return { status, json: JSON.parse(Buffer.concat(chunks).toString()) }
-    } catch {
-      return { status, json: undefined }
-    }
+    return { status, json: tryOrUndefined(() => JSON.parse(Buffer.concat(chunks).toString())) }
   }
 
   /** Whether a server that has just been started takes requests. */
   async isReady(): Promise<boolean> {
-    const statusOf = (path: string): Promise<number> =>
-      this.json(path).then(
-        ({ status }) => status,
-        () => 0,
-      )
-    const status = await statusOf('/health')
-    return (status === 404 ? await statusOf('/v1/models') : status) === 200
+    const status = await this.statusOf('/health')
+    return (status === 404 ? await this.statusOf('/v1/models') : status) === 200
   }
 
   close(): void {
@@ -141,13 +133,15 @@ export class ModelServer {
     return new CodedError('models.server_failed', { server: this.address, why, isAbsent })
   }
 
-  /** Any status counts, because not every server has this route. */
+  /** Returns `undefined` if the server does not answer. */
+  private async statusOf(path: string): Promise<number | undefined> {
+    return (await this.json(path).catch(() => undefined))?.status
+  }
+
+  /** Any HTTP status counts as alive, because not every server has `/health`. */
   private isAlive(): Promise<boolean> {
-    this.checking ??= this.json('/health')
-      .then(
-        () => true,
-        () => false,
-      )
+    this.checking ??= this.statusOf('/health')
+      .then((status) => status !== undefined)
       .finally(() => {
         this.checking = undefined
       })
@@ -176,16 +170,17 @@ export class ModelServer {
         (response) => {
           isAnswered = true
           const brokeOff = (): void => reject(this.failure('its answer broke off'))
-          const { statusCode, headers: told } = response
-          const isFramed = told['content-length'] !== undefined || told['transfer-encoding'] !== undefined
-          const end = isFramed || statusCode !== 200 ? undefined : answerEndOf(told['content-type'] ?? '')
+          const { statusCode, headers: received } = response
+          const isFramed =
+            received['content-length'] !== undefined || received['transfer-encoding'] !== undefined
+          const end = isFramed || statusCode !== 200 ? undefined : answerEndOf(received['content-type'] ?? '')
           if (end !== undefined) response.on('data', (chunk: Buffer) => end.read(chunk))
           passOn(response, sink, cancel)
           response.on('end', () => (end?.isComplete === false ? brokeOff() : resolve())).on('error', brokeOff)
         },
       )
       request.on('error', ({ code }: NodeJS.ErrnoException) => {
-        // The server may have closed an unused connection at the moment when it was used again.
+        // Retry, because the server may have closed an idle keep-alive connection just as this request reused it.
         if (request?.reusedSocket && !isAnswered && cancel.reason === undefined)
           resolve(this.exchange(asked, sink, cancel))
         else if (code === 'ECONNREFUSED') reject(this.failure('nothing listens there', true))
@@ -198,9 +193,9 @@ export class ModelServer {
   }
 }
 
-/** The body comes from another node, so it may be anything. */
+/** Returns the body's model name, URL-encoded. The body may come from another node, so it is untrusted. */
 function modelIn(body: Buffer): string {
-  const { model } = Object(valueAt(body, [0, body.length]))
+  const { model } = Object(valueAt(body))
   return encodeURIComponent(typeof model === 'string' ? model.toWellFormed() : '')
 }
 
@@ -226,7 +221,7 @@ interface AnswerEnd {
 
 /**
  * Detects a complete answer when HTTP cannot. A server that sends neither a length nor chunks ends every answer by closing
- * the connection, and so does one that crashes. `undefined` for a type whose end cannot be recognised.
+ * the connection, which cannot be told from a crash. Returns `undefined` for a content type whose end cannot be recognised.
  */
 function answerEndOf(contentType: string): AnswerEnd | undefined {
   if (contentType.startsWith('application/json')) return new JsonOutline()

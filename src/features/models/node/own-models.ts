@@ -25,9 +25,9 @@ import { StartedServer } from './started/started-server.ts'
 export type AddressedCall = ModelCall & Pick<ModelOffer, 'server' | 'name'>
 
 export const DEFAULT_SERVER_ADDRESSES = [11_434, 8080, 9931, 8000, 1234].map((port) => `127.0.0.1:${port}`)
-/** Scans are rare, because servers log every request. A list or an unknown model triggers one at once. */
+/** Scans are rare, because servers log every request. A request for the model list or for an unknown model triggers a scan at once. */
 const SCAN_EVERY_MS = 30_000
-/** A server that hangs delays a list by no more than this. */
+/** The longest time that a hung server can delay the model list. */
 const SCAN_TIMEOUT_MS = 1000
 /** An integrated GPU reports up to this much memory, and is no faster than the CPU. */
 const BUILT_IN_GPU_MIB = 2048
@@ -38,9 +38,9 @@ export class OwnModels {
   readonly sharing: GpuSharing
   private readonly context: ModelsContext
   private readonly servers: OwnServer[] = []
-  private readonly turns = new ServerMemoryQueue(() => this.context.starts.memory())
+  private readonly memoryQueue = new ServerMemoryQueue(() => this.context.starts.memory())
   private readonly stopScans: StopTimer
-  private told = ''
+  private announcedOffers = ''
 
   constructor(context: ModelsContext) {
     this.context = context
@@ -56,12 +56,12 @@ export class OwnModels {
 
   /** Applies new settings. Servers that are still configured are kept, with their open requests. */
   follow(config: ModelsConfig): void {
-    const { context, turns, refresh: changed } = this
-    turns.budgetMib = config.memoryMib
+    const { context, memoryQueue, refresh: changed } = this
+    memoryQueue.budgetMib = config.memoryMib
     const started = config.start.map((model) => {
       const known = this.started.find(({ id }) => id === model.name)
       known?.follow(model)
-      return known ?? new StartedServer(context, model, turns, changed)
+      return known ?? new StartedServer(context, model, memoryQueue, changed)
     })
     const found = (config.servers ?? DEFAULT_SERVER_ADDRESSES).map(
       (address) => this.found.find(({ id }) => id === address) ?? new FoundServer(context, address, changed),
@@ -186,7 +186,10 @@ export class OwnModels {
     for (const server of this.servers) server.close()
   }
 
-  /** Handles `ollama stop`, only for an idle server that the node started: other servers would unload all their models, and an open request may be hours of work. */
+  /**
+   * Handles `ollama stop`. The server must have been started by the node, because other servers would unload all their models.
+   * The server must also be idle, because an open request may be hours of work.
+   */
   private async stopStarted(server: OwnServer, sink: AnswerSink): Promise<void> {
     if (server.task === undefined || !server.isIdle) {
       const why =
@@ -222,7 +225,7 @@ export class OwnModels {
     }
   }
 
-  /** A model that is half on a GPU is still faster than one on a processor. */
+  /** A model that is half on a GPU is still faster than a model on the CPU alone. */
   private fitsGpu({ task }: OwnServer, { sizeBytes = 0 }: ServerModel): boolean {
     const { gpus, others } = this.context.gpus.facts
     if (others.some(({ layer }) => layer === 'metal')) return true
@@ -244,8 +247,8 @@ export class OwnModels {
       [offers, this.loading],
       ['weights', 'name', 'server', 'state', 'fitsGpu', 'isLastResort', 'objection', 'text'],
     )
-    if (text === this.told) return
-    this.told = text
+    if (text === this.announcedOffers) return
+    this.announcedOffers = text
     this.version += 1
     this.context.refreshRecord()
   }

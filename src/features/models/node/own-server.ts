@@ -1,7 +1,14 @@
 /** A model server of this machine. The class counts open requests, which ollama does not report, and measures loading times. */
 
 import { homedir } from 'node:os'
-import { CodedError, type PeerId, type Reason, type Resources, type TaskId } from '../../../base/index.ts'
+import {
+  CodedError,
+  type PeerId,
+  type Reason,
+  type Resources,
+  type TaskId,
+  tryOrUndefined,
+} from '../../../base/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
 import { readSecretFile } from '../../../node/config/index.ts'
 import {
@@ -20,7 +27,7 @@ const USUAL_LOAD_MS = 5000
 export interface Objection {
   readonly reason: Reason
   readonly text: string
-  /** Local requests also come from the owner, so they may use the server if no other one can answer. */
+  /** Set if the objection only protects the owner's GPU use. Local requests are the owner's too, so they may use the server as a last resort. */
   readonly sparesOwner?: boolean
 }
 
@@ -43,22 +50,19 @@ export abstract class OwnServer {
     this.onChange = onChange
   }
 
-  /** For a server that runs as a task: what it needs, and the task while there is one. */
+  /** For a server that runs as a task: the required resources, and the task's id while the task exists. */
   get task(): { readonly id: TaskId | undefined; readonly needs: Resources } | undefined {
     return undefined
   }
 
-  /** Read each time, so that a corrected file takes effect at the next poll. */
+  /** The API key. The file is read each time, so that a corrected file takes effect at the next poll. */
   protected get key(): string | undefined {
     if (this.keyFile === undefined) return undefined
-    try {
-      const key = readSecretFile('models.keyFiles', {
-        'models.keyFiles': this.keyFile.replace(/^~(?=\/)/, homedir()),
-      })
-      return /^[ -~]+$/.test(key ?? '') ? key : undefined
-    } catch {
-      return undefined
-    }
+    const path = this.keyFile
+    const key = tryOrUndefined(() =>
+      readSecretFile('models.keyFiles', { 'models.keyFiles': path.replace(/^~(?=\/)/, homedir()) }),
+    )
+    return /^[ -~]+$/.test(key ?? '') ? key : undefined
   }
 
   /** Why the server itself takes no request now. */

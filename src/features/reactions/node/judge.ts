@@ -159,7 +159,7 @@ export class RuleJudge {
     const verdicts: Verdict[] = []
     for (const rule of this.rules)
       for (const [key, wait] of due) {
-        if (wait.rule !== rule.id || this.holds(wait, now)) continue
+        if (wait.rule !== rule.id || this.postponeWhileOffline(wait, now)) continue
         this.waits.delete(key)
         verdicts.push({ rule, news: wait.news, outcome: this.fire(rule, wait.news, now), atUnixMs: now })
       }
@@ -167,7 +167,7 @@ export class RuleJudge {
   }
 
   /** A laptop that sees no other machine has probably left the network, so its connectivity faults wait until it has been back for a while. */
-  private holds(wait: Wait, now: number): boolean {
+  private postponeWhileOffline(wait: Wait, now: number): boolean {
     const { around } = this
     const isCutOff = isConnectivityFault(wait.news.type) && around.isLaptop(around.self) && around.isAlone()
     if (!isCutOff && !wait.wasCutOff) return false
@@ -180,7 +180,7 @@ export class RuleJudge {
   private cameBack({ type }: RuleEvent, now: number): void {
     if (type === 'node:slept') this.settledUnixMs = now + SETTLE_MS
     for (const [key, wait] of this.waits) {
-      // After a restart, only `member:*` faults still get an event that ends them.
+      // After a restart, no event would ever end a pending fault other than `member:*`, so drop the fault.
       if (type === 'node:started' && !wait.news.type.startsWith('member:')) this.waits.delete(key)
       wait.dueUnixMs = Math.max(wait.dueUnixMs, now + SETTLE_MS)
     }
@@ -206,7 +206,7 @@ export class RuleJudge {
     }
     if (!matches(rule, event) || this.isRepeated(rule, event, now)) return undefined
     if (rule.nodes.length === 0 && this.isLaptopSleep(event)) return 'laptop'
-    if (isToldByItsArray(rule, event)) return 'member'
+    if (isReportedByArray(rule, event)) return 'member'
     const dueUnixMs = this.dueOf(rule, event, now)
     if (dueUnixMs <= now) return this.fire(rule, event, now)
     const key = keyOf(rule, event.type, event)
@@ -240,7 +240,7 @@ export class RuleJudge {
     if (causes.includes(rule.name) || causes.length >= LIMITS.ruleChainMax) return 'recursion'
     const key = keyOf(rule, event.type, event)
     const last = this.cooldowns.get(key)
-    // The clock may have been set back.
+    // Compare the absolute difference, because the wall clock may have been set back.
     if (last !== undefined && Math.abs(now - last) < rule.cooldownMs) return 'cooldown'
     const outcome = rule.watch ? 'watched' : this.admit(rule, now)
     if (outcome === 'muted' || outcome === 'flood') {
@@ -270,8 +270,11 @@ export class RuleJudge {
   }
 }
 
-/** Whether the array's end event replaces that of an array member. Not for rules that act, or that filter by machine, reason or array member. */
-function isToldByItsArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: RuleEvent): boolean {
+/**
+ * Whether to skip an array member's end because the whole array's end is reported. False for rules that act, or
+ * filter by machine, reason or member.
+ */
+function isReportedByArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: RuleEvent): boolean {
   if (detail['arrayIndex'] === undefined || !TASK_ENDS.includes(type) || type === 'task:fallback')
     return false
   const arrayName = String(detail['name']).replace(/\[\d+\]$/, '')
