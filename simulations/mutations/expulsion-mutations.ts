@@ -35,7 +35,7 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
       {
         file: 'src/node/members/member-registry.ts',
         find: 'if (isBelieved && facts',
-        replace: 'if (this.isKnown(teller) && facts',
+        replace: 'if (this.isKnown(reporter) && facts',
       },
     ],
     scenarios,

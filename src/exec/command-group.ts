@@ -56,7 +56,7 @@ export class CommandCgroup {
     return `${CGROUPS_FOLDER}${controlGroupOf(pid) ?? ''}/`.startsWith(`${this.folder}/`)
   }
 
-  /** Unlike a scan of /proc, this check also sees processes that `hidepid` hides from this account. */
+  /** Unlike a scan of the process table, this check also sees processes that `hidepid` hides from this account. */
   get isEmpty(): boolean {
     return this.counter('cgroup.events', 'populated') === 0
   }

@@ -26,7 +26,7 @@ export interface LegacyOptions extends RegistryOptions {
   readonly bootstrapExpiresUnixMs: UnixMs | undefined
 }
 
-export interface LegacyParts extends Credentials {
+interface LegacyParts extends Credentials {
   readonly mesh: LegacyMesh
   readonly options: LegacyOptions
   /** When absent, changes are not recorded. */

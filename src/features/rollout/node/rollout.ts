@@ -117,7 +117,9 @@ export class Rollout {
     if (verdict === 'go' || anyway !== undefined)
       return this.enter(wider, verdict === 'go' ? undefined : anyway)
     const names = gates.filter((one) => one.verdict === verdict).map(({ gate }) => gate)
-    throw new CodedError(`rollout.${verdict}`, { gates: names.join(', ') })
+    throw new CodedError(verdict === 'no_go' ? 'rollout.no_go' : 'rollout.not_yet', {
+      gates: names.join(', '),
+    })
   }
 
   private enter(canary: Canary | undefined, anyway?: string): Promise<void> {
