@@ -5,7 +5,7 @@
 
 import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { createWriteStream } from 'node:fs'
+import { createWriteStream, globSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
@@ -244,6 +244,18 @@ export class DemoNode {
   }
 
   async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    // A guardian without its socket ends with its node, as when the machine is lost.
+    for (const socket of globSync('exec/*.sock', { cwd: this.dataDir }))
+      rmSync(join(this.dataDir, socket), { force: true })
+    await this.endProcess(signal)
+  }
+
+  /** Kills only the node's process. Its detached tasks go on. */
+  crash(): Promise<void> {
+    return this.endProcess('SIGKILL')
+  }
+
+  private async endProcess(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     const child = this.process
     this.process = undefined
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return

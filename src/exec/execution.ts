@@ -1,6 +1,7 @@
 import { type BootMs, bootMs, type ErrorShape, type ExecutionId } from '../base/index.ts'
 import type { ProcessIdentity } from '../os/index.ts'
 import type { TerminalStart, WindowSize } from './pseudo-terminal.ts'
+import type { SurvivalTerms } from './survival.ts'
 
 /**
  * The command to run. It inherits the node's environment without the node's secrets. The machine's own variables
@@ -34,6 +35,10 @@ export interface ExecutionSpec {
   readonly hasWrappers?: boolean | undefined
   /** The command gets only `env` and the marker variables, and inherits nothing from the node or the machine. */
   readonly isIsolated?: boolean | undefined
+  /** Without these terms, the command ends with its node. */
+  readonly survival?: SurvivalTerms | undefined
+  /** Starts nothing, but takes over the `Survivor` with this id. */
+  readonly isResumed?: boolean | undefined
 }
 
 /** A folder or file to mount, which must exist. */

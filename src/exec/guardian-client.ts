@@ -10,19 +10,32 @@ import {
   toCodedError,
   unreachable,
 } from '../base/index.ts'
-import { assertSupportedSystem } from '../os/index.ts'
+import { assertSupportedSystem, type ProcessIdentity } from '../os/index.ts'
 import type { CommandDefaults } from './command-defaults.ts'
 import type { Execution, ExecutionSpec, FedExecution, OutputReader } from './execution.ts'
 import { GuardianProcess } from './guardian-process.ts'
 import { ExecutionJournal } from './journal.ts'
-import { endLeftovers, type Leftover, type LeftoversInit } from './leftovers.ts'
-import { computeOwnerId } from './markers.ts'
+import { endLeftovers, type GuardedWork, type Leftover, type LeftoversInit } from './leftovers.ts'
+import { computeOwnerId, executionOfProcess } from './markers.ts'
 import { NodeGuard } from './node-guard.ts'
 import { type ProcessOwner, processOwner } from './process-owner.ts'
-import { executionIdSchema, type GuardianCommand, type GuardianEvent } from './protocol.ts'
+import {
+  executionIdSchema,
+  type GuardianCommand,
+  type GuardianEvent,
+  type OutputProgress,
+} from './protocol.ts'
+import type { Survivor, Survivors } from './survival.ts'
 import { TrackedExecution, type TrackedExecutionInit } from './tracked-execution.ts'
 
 const NICE_MAX = 19
+
+interface InheritedCommand {
+  readonly guardian: GuardianProcess
+  readonly leader: ProcessIdentity
+  /** Resolves when the guardian has died and the command was ended without it. */
+  readonly lost: Promise<Leftover | undefined>
+}
 
 interface GuardianClientInit {
   /** A directory exclusive to this node, under its data directory. Created if missing. */
@@ -44,11 +57,16 @@ interface GuardianClientInit {
  * Runs commands under the node's guardian process. The node decides what runs and until when. The guardian enforces
  * that, even when the node has hung or died.
  */
-export class GuardianClient {
+export class GuardianClient implements Survivors {
   private readonly init: GuardianClientInit
   readonly directory: string
   readonly nodeGuard = new NodeGuard((command) => this.tellNodeGuard(command))
   private readonly executions = new Map<ExecutionId, TrackedExecution>()
+  /** The commands that outlive this node and are not released. */
+  private readonly surviving = new Set<ExecutionId>()
+  /** The surviving commands that run under the guardians of earlier nodes. */
+  private readonly inherited = new Map<ExecutionId, InheritedCommand>()
+  private readonly earlier = new Set<GuardianProcess>()
   private phase: 'new' | 'started' | 'stopping' = 'new'
   private guardian: GuardianProcess | undefined
   /**
@@ -64,7 +82,7 @@ export class GuardianClient {
   }
 
   /**
-   * Ends the commands that an earlier run of the node left behind, then starts the guardian.
+   * Attaches to the guardians of earlier nodes, ends the commands that have none, and starts a guardian for new commands.
    *
    * @returns the executions that were left, according to the journal. Those that are not terminated are tried again at the
    *   next start.
@@ -82,7 +100,17 @@ export class GuardianClient {
       logger,
       delegated,
     }
-    const leftovers = await endLeftovers(this.leftoversInit, undefined)
+    const attached = await GuardianProcess.attachAll({
+      directory: this.directory,
+      logger,
+      onEvent: (event, from) => this.onEvent(event, from),
+      isBusy: () => this.inherited.size > 0,
+    })
+    for (const guardian of attached) this.inherit(guardian)
+    const leftovers = await endLeftovers(this.leftoversInit, undefined, {
+      isGuardian: ({ pid }) => attached.some((one) => one.pid === pid),
+      executions: () => [...this.inherited.keys()],
+    })
     for (const leftover of leftovers)
       logger.warn(
         { executionId: leftover.executionId, quiet: leftover.quiet },
@@ -103,17 +131,85 @@ export class GuardianClient {
    * Ends all executions as `end` does, and then the guardian. Resolves when both are gone. If a function call in this
    * process does not end, the guardian is kept until the lease of that call is over, because only the guardian can end
    * this process then.
+   * @param keepsSurvivors leaves the commands that can outlive this node to the next one.
    */
-  async stop(): Promise<void> {
-    if (this.phase !== 'started') return
+  async stop(keepsSurvivors = false): Promise<void> {
+    if (this.phase === 'stopping') return
     this.phase = 'stopping'
+    if (keepsSurvivors) for (const executionId of this.surviving) this.detach(executionId)
     for (const execution of this.executions.values()) execution.end('the node stops')
     await Promise.all([...this.executions.values()].map((execution) => execution.ended))
     await this.nodeGuard.released()
     await this.recovery
-    const { guardian } = this
+    const needed = new Set(keepsSurvivors ? Array.from(this.surviving, (id) => this.guardianOf(id)) : [])
+    const all = [this.guardian, ...this.earlier]
     this.guardian = undefined
-    await guardian?.stop()
+    this.earlier.clear()
+    await Promise.all(all.map((one) => (needed.has(one) ? one?.detach() : one?.stop())))
+  }
+
+  get inheritedExecutions(): readonly ExecutionId[] {
+    return [...this.inherited.keys()]
+  }
+
+  takeSurvivors(): readonly Survivor[] {
+    const guardians = new Set(Array.from(this.inherited.values(), ({ guardian }) => guardian))
+    return [...guardians].flatMap(({ survivors }) => survivors.splice(0))
+  }
+
+  reportOutput(executionId: ExecutionId, progress: OutputProgress): void {
+    this.guardianOf(executionId)?.send({ kind: 'progress', executionId, ...progress })
+  }
+
+  release(executionId: ExecutionId): void {
+    if (this.surviving.delete(executionId))
+      this.guardianOf(executionId)?.send({ kind: 'release', executionId })
+    this.inherited.delete(executionId)
+  }
+
+  detach(executionId: ExecutionId): boolean {
+    if (!this.surviving.has(executionId) || this.executions.get(executionId)?.isWaiting === true) return false
+    this.executions.delete(executionId)
+    return true
+  }
+
+  private guardianOf(executionId: ExecutionId): GuardianProcess | undefined {
+    return this.inherited.get(executionId)?.guardian ?? this.guardian
+  }
+
+  private inherit(guardian: GuardianProcess): void {
+    this.earlier.add(guardian)
+    const ends = guardian.closed.then(() => this.endCommandsOf(guardian))
+    for (const { executionId, pid, startTicks } of guardian.survivors) {
+      const lost = ends.then((all) => all.find((one) => one.executionId === executionId))
+      this.inherited.set(executionId, { guardian, leader: { pid, startTicks }, lost })
+      this.surviving.add(executionId)
+    }
+  }
+
+  /** An earlier guardian exits by itself when its last command is released. Otherwise it was lost. */
+  private async endCommandsOf(guardian: GuardianProcess): Promise<readonly Leftover[]> {
+    const traces = [...this.inherited].flatMap(([executionId, one]) =>
+      one.guardian === guardian ? { executionId, leader: one.leader } : [],
+    )
+    if (!this.earlier.delete(guardian) || traces.length === 0) return []
+    this.init.logger.error({ guardian: guardian.pid }, 'the guardian was lost')
+    const init = {
+      ...present(this.leftoversInit, 'the owner of the directory'),
+      delegated: guardian.delegated,
+    }
+    return endLeftovers(init, traces, this.workApartFrom(traces)).catch(() => [])
+  }
+
+  private workApartFrom(lost: readonly Pick<Leftover, 'executionId'>[]): GuardedWork {
+    const ids = new Set(lost.map(({ executionId }) => executionId))
+    return {
+      // A guardian that this node is just starting is known only as its child.
+      isGuardian: ({ pid, parent }) =>
+        (parent === process.pid && executionOfProcess(pid) === undefined) ||
+        [...this.earlier].some((one) => one.pid === pid),
+      executions: () => [...this.executions.keys(), ...this.surviving].filter((id) => !ids.has(id)),
+    }
   }
 
   /** The marker value that identifies this node's processes. Available after `start`. */
@@ -165,11 +261,18 @@ export class GuardianClient {
       })
     }
     const { logger, stopGraceMs } = this.init
-    const send: TrackedExecutionInit['send'] = (command) => this.guardian?.send(command)
+    const send: TrackedExecutionInit['send'] = (command) => this.guardianOf(executionId)?.send(command)
     const execution = new TrackedExecution({ spec, reader, logger, stopGraceMs, fed, send })
     this.executions.set(executionId, execution)
     void execution.ended.then(() => this.executions.delete(executionId))
-    if (this.guardian !== undefined) execution.submit()
+    if (spec.survival !== undefined) this.surviving.add(executionId)
+    if (spec.isResumed === true) {
+      const { leader, lost } = present(this.inherited.get(executionId), 'the survivor')
+      execution.resume(leader)
+      void lost.then(
+        (leftover) => this.executions.get(executionId) === execution && execution.onGuardianLost(leftover),
+      )
+    } else if (this.guardian !== undefined) execution.submit()
     else this.recover()
     return execution
   }
@@ -181,7 +284,7 @@ export class GuardianClient {
       owner,
       delegated,
       logger,
-      onEvent: (event) => this.onEvent(event),
+      onEvent: (event, from) => this.onEvent(event, from),
       isBusy: () => this.executions.size > 0 || this.nodeGuard.isHeld,
     })
     this.guardian = guardian
@@ -190,7 +293,9 @@ export class GuardianClient {
     for (const execution of this.executions.values()) if (execution.isWaiting) execution.submit()
   }
 
-  private onEvent(event: GuardianEvent): void {
+  private onEvent(event: GuardianEvent, from: GuardianProcess): void {
+    // An earlier guardian may still report an attached command whose id is in use again.
+    if ('executionId' in event && this.guardianOf(event.executionId) !== from) return
     switch (event.kind) {
       case 'started': {
         const { executionId, pid, startTicks } = event
@@ -204,10 +309,11 @@ export class GuardianClient {
         return this.executions.get(event.executionId)?.onEnded(event)
       case 'warning':
         return this.init.logger.warn(
-          { guardian: this.guardianPid, text: event.message },
+          { guardian: from.pid, text: event.message },
           'the guardian reports a warning',
         )
       case 'ready':
+      case 'survivor':
       case 'pong':
         return
       default:
@@ -237,6 +343,10 @@ export class GuardianClient {
     this.recover()
   }
 
+  private get ownExecutions(): readonly TrackedExecution[] {
+    return [...this.executions.values()].filter(({ executionId }) => !this.inherited.has(executionId))
+  }
+
   private recover(): void {
     this.recovery ??= this.replaceGuardian()
   }
@@ -246,14 +356,13 @@ export class GuardianClient {
    */
   private async replaceGuardian(): Promise<void> {
     do {
-      const lost = [...this.executions.values()].filter(
-        (execution) => !execution.isWaiting && !execution.isOver,
-      )
+      const lost = this.ownExecutions.filter((execution) => !execution.isWaiting && !execution.isOver)
       try {
         const init = present(this.leftoversInit, 'the owner of the directory')
         const leftovers = await endLeftovers(
           init,
           lost.map((execution) => execution.trace),
+          this.workApartFrom(lost),
         )
         const ends = new Map(leftovers.map((leftover) => [leftover.executionId, leftover]))
         for (const execution of lost) execution.onGuardianLost(ends.get(execution.executionId))
@@ -267,10 +376,7 @@ export class GuardianClient {
         const error = new CodedError('exec.guardian_lost').toShape()
         for (const execution of this.executions.values()) if (execution.isWaiting) execution.fail(error)
       }
-    } while (
-      this.guardian === undefined &&
-      [...this.executions.values()].some((execution) => !execution.isOver)
-    )
+    } while (this.guardian === undefined && this.ownExecutions.some((execution) => !execution.isOver))
     this.recovery = undefined
   }
 }

@@ -1,29 +1,40 @@
 /**
- * The guardian process: one per node. The node starts it, writes commands to its stdin and reads events from its
- * stdout. It is kept small so that it still works when the node does not: it holds the process groups, their deadlines
- * and a clock. When the pipe closes, the node is dead, and the guardian ends everything.
+ * The guardian process. Each run of a node starts one, writes commands to its stdin and reads events from its stdout. It is kept small
+ * so that it still works when the node does not: it holds the process groups, their deadlines and a clock. When the pipe closes, it
+ * ends the attached commands, and waits on a socket for the next node as long as it has others (ADR 0102).
  *
  * Usage: node guardian-main.ts DIRECTORY NODE_PID [DELEGATED_GROUP], with `POPULI_EXECUTION_OWNER` in the environment.
  */
 
+import { existsSync, rmSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
-import { Socket } from 'node:net'
-import { present, SystemClock } from '../base/index.ts'
+import { createServer, type Server, Socket } from 'node:net'
+import { present, SystemClock, tryOrUndefined } from '../base/index.ts'
 import { readProcess } from '../os/index.ts'
 import { CLibrary, OwnProcess } from '../os/native/index.ts'
 import { createCommandStarter } from './command-starter.ts'
 import { FrameWriter, readFrames } from './frames.ts'
 import { Guardian } from './guardian.ts'
+import { guardianSocketPath, withShortPath } from './guardian-socket.ts'
 import { ExecutionJournal } from './journal.ts'
-import { commandSchema } from './protocol.ts'
+import { commandSchema, GUARDIAN_PROTOCOL, type GuardianEvent } from './protocol.ts'
 
-// Not `process.stdout`: its writes block on some systems and kinds of pipe, and then a stopped node would also stop the
-// deadlines.
-const commandPipe = new Socket({ fd: 0, readable: true, writable: false })
-const eventPipe = new Socket({ fd: 1, readable: false, writable: true })
-const events = new FrameWriter(eventPipe)
+const SOCKET_POLL_MS = 1000
+
+/** Set while a node is connected. */
+let events: FrameWriter | undefined
+let server: Server | undefined
+let isShuttingDown = false
+const send = (event: GuardianEvent): void => events?.write(event)
+
+// Not `process.stdout`: its writes block on some systems and kinds of pipe, and then a stopped node would also stop the deadlines.
+const eventPipe = new Socket({ fd: 1, readable: false, writable: true }).on('error', () => undefined)
+events = new FrameWriter(eventPipe)
+
+const delegated = process.argv[4]
 const nodePid = Number(process.argv[3])
 const directory = present(process.argv[2], 'the directory')
+const socketPath = guardianSocketPath(directory, present(readProcess(process.pid), 'this process'))
 const openLibrary = (): CLibrary => {
   const library = new CLibrary()
   library.adoptOrphans()
@@ -36,36 +47,86 @@ const guardian = new Guardian({
   // If the node has already died, the parent is another process that adopts orphans. That process must never be killed.
   node: process.ppid === nodePid ? readProcess(nodePid) : undefined,
   journal: new ExecutionJournal(directory),
-  start: createCommandStarter((message) => events.write({ kind: 'warning', message }), openLibrary),
-  delegated: process.argv[4],
+  start: createCommandStarter((message) => send({ kind: 'warning', message }), openLibrary),
+  delegated,
   clock: new SystemClock(),
-  send: (event) => events.write(event),
+  send,
+  listen,
 })
 
-async function leave(exitCode: number): Promise<void> {
-  await guardian.leave()
-  process.exit(exitCode)
+function exit(): never {
+  tryOrUndefined(() => rmSync(socketPath))
+  process.exit()
 }
 
-// A service manager sends TERM to the whole control group, and a closing terminal sends HUP. The node decides how to
-// react, and it needs the guardian until it has stopped.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)
+function shutDown(): void {
+  isShuttingDown = true
+  void guardian.shutDown().then(exit)
+}
 
-readFrames(
-  commandPipe,
-  commandSchema,
-  (command) => guardian.handle(command),
-  (error) => {
-    process.stderr.write(`${error.message}\n`)
-    void leave(1)
-  },
-)
-commandPipe.on('error', () => undefined)
-commandPipe.on('close', () => leave(0))
-// A node that no longer reads events has closed the command pipe as well.
-eventPipe.on('error', () => undefined)
+/** Serves one node until it is gone. */
+async function serve(commands: Socket, to: Socket): Promise<void> {
+  if (commands.destroyed) return
+  events = new FrameWriter(to)
+  readFrames(
+    commands,
+    commandSchema,
+    (command) => {
+      if (command.kind === 'shut-down') return shutDown()
+      guardian.handle(command)
+      // A later node gives new commands to its own guardian.
+      if (to !== eventPipe && guardian.isIdle) exit()
+    },
+    (error) => {
+      process.stderr.write(`${error.message}\n`)
+      process.exitCode = 1
+      commands.destroy()
+    },
+  )
+  guardian.reportSurvivors()
+  send({ kind: 'ready', protocol: GUARDIAN_PROTOCOL, ...(delegated && { delegated }) })
+  await new Promise((resolve) => commands.on('error', () => undefined).on('close', resolve))
+  events = undefined
+  if (isShuttingDown) return
+  await guardian.onNodeGone(existsSync(socketPath))
+  if (!guardian.hasSurvivors) exit()
+}
 
-events.write({ kind: 'ready' })
+function listen(): void {
+  if (server !== undefined) return
+  const warn = (error: unknown): void => {
+    server = undefined
+    send({
+      kind: 'warning',
+      message: `tasks will end with this node, because the guardian has no socket: ${error}`,
+    })
+  }
+  // A node waits for its turn, so that every message of the one before it has been handled.
+  server = createServer((socket) => {
+    socket.on('error', () => undefined)
+    serving = serving.then(() => serve(socket, socket))
+  }).on('error', warn)
+  try {
+    withShortPath(socketPath, (path) => server?.listen(path))
+  } catch (thrown) {
+    warn(thrown)
+  }
+}
+
+// A service manager sends TERM to the whole control group, and a closing terminal sends HUP. A running node decides how to react,
+// and needs the guardian until it has stopped.
+for (const signal of ['SIGINT', 'SIGHUP'] as const) process.on(signal, () => undefined)
+process.on('SIGTERM', () => events ?? shutDown())
+process.stderr.on('error', () => undefined)
+
+let serving = serve(new Socket({ fd: 0, readable: true, writable: false }), eventPipe).then(() => {
+  // Without its socket, as after the data directory was deleted, no node can ever find this guardian.
+  setInterval(() => {
+    if (guardian.isIdle) exit()
+    if (events === undefined && !existsSync(socketPath)) shutDown()
+  }, SOCKET_POLL_MS)
+})
+
 // With `NODE_COMPILE_CACHE` set, Node writes the cache when a process ends normally, which a guardian seldom does. With
 // the cache, the next guardian needs 65 MiB instead of 95.
 flushCompileCache()

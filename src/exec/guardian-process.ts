@@ -1,11 +1,15 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { rmSync } from 'node:fs'
+import { connect } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
-import { CodedError, LIMITS, type Logger } from '../base/index.ts'
+import { CodedError, type ExecutionId, LIMITS, type Logger } from '../base/index.ts'
+import { isAlive, type ProcessIdentity, sendSignal } from '../os/index.ts'
 import { FrameWriter, readFrames } from './frames.ts'
+import { guardianSocketPath, listGuardians, withShortPath } from './guardian-socket.ts'
 import { guardianEnvironment } from './markers.ts'
-import { eventSchema, type GuardianCommand, type GuardianEvent } from './protocol.ts'
+import { eventSchema, type GuardianCommand, type GuardianEvent, type SurvivorEvent } from './protocol.ts'
 
 /** `.ts` in the repository, `.js` in the package. */
 const PROGRAM = fileURLToPath(new URL(`./guardian-main${import.meta.url.slice(-3)}`, import.meta.url))
@@ -28,71 +32,87 @@ interface GuardianProcessInit {
   /** See `Delegation.folder`. */
   readonly delegated: string | undefined
   readonly logger: Logger
-  readonly onEvent: (event: GuardianEvent) => void
+  readonly onEvent: (event: GuardianEvent, from: GuardianProcess) => void
   /** Whether the node needs an answer from the guardian at the moment. An idle guardian is not pinged. */
   readonly isBusy: () => boolean
 }
 
+type AttachInit = Omit<GuardianProcessInit, 'owner' | 'delegated'>
+
 type GuardianChild = ChildProcessByStdio<Writable, Readable, Readable>
 
-/** The guardian as the node sees it: a child process with two pipes that is pinged while it is needed. */
+/** The pipes of a child, or the socket of an earlier node's guardian. */
+interface GuardianLink {
+  readonly pid: number | undefined
+  readonly commands: Writable
+  readonly events: Readable
+  readonly closed: Promise<void>
+  readonly kill: () => void
+  /** Closes the link, and lets this process exit without the guardian. */
+  readonly drop: () => void
+}
+
+/** The guardian as the node sees it. It is pinged while it is needed. */
 export class GuardianProcess {
   /** Resolves when the process has ended and every event that it sent was handled. */
   readonly closed: Promise<void>
-  private readonly child: GuardianChild
+  readonly survivors: SurvivorEvent[] = []
+  /** See `Delegation.folder`. */
+  delegated: string | undefined
+  private readonly link: GuardianLink
+  private readonly ready = Promise.withResolvers<GuardianProcess>()
   private readonly commands: FrameWriter
   private readonly logger: Logger
-  private readonly isBusy: () => boolean
+  private isBusy = (): boolean => true
   private watch: NodeJS.Timeout | undefined
   private hasEnded = false
   private silentPings = 0
 
   /** @throws CodedError `exec.guardian_lost` when it cannot be started, or ends before it is ready. */
   static async start(init: GuardianProcessInit): Promise<GuardianProcess> {
-    const ready = Promise.withResolvers<void>()
-    let isReady = false
-    const onEvent = (event: GuardianEvent): void => {
-      if (event.kind !== 'ready') return init.onEvent(event)
-      isReady = true
-      ready.resolve()
-    }
-    const isBusy = (): boolean => !isReady || init.isBusy()
-    const guardian = new GuardianProcess(await spawnGuardian(init), { ...init, onEvent, isBusy })
-    const lost = guardian.closed.then(() => Promise.reject(new CodedError('exec.guardian_lost')))
-    await Promise.race([ready.promise, lost])
-    lost.catch(() => undefined)
-    return guardian
+    return new GuardianProcess(linkToChild(await spawnGuardian(init), init.logger), init).ready.promise
   }
 
-  private constructor(child: GuardianChild, { logger, onEvent, isBusy }: GuardianProcessInit) {
+  /** Connects to the guardians that earlier nodes have left. Those that hang or speak an unknown protocol are killed. */
+  static async attachAll(init: AttachInit): Promise<GuardianProcess[]> {
+    const attaching = listGuardians(init.directory).map((identity) => {
+      const path = guardianSocketPath(init.directory, identity)
+      const guardian = new GuardianProcess(linkToSocket(path, identity), init)
+      // The guardian answers only when the attached commands of the last node have ended, and its memory may be swapped out.
+      guardian.silentPings = -2 * SILENT_PINGS_MAX
+      return guardian.ready.promise.catch(() => rmSync(path, { force: true }))
+    })
+    return (await Promise.all(attaching)).filter((one) => one !== undefined)
+  }
+
+  private constructor(link: GuardianLink, { logger, onEvent, isBusy }: AttachInit) {
     this.logger = logger
-    this.isBusy = isBusy
-    this.child = child
-    this.commands = new FrameWriter(this.child.stdin)
-    this.child.stdin.on('error', () => undefined)
-    this.child.on('error', (error) =>
-      logger.error({ error: error.message }, 'the guardian cannot be started'),
-    )
-    this.child.stderr.setEncoding('utf8').on('data', (text: string) => this.report(text))
+    this.link = link
+    this.commands = new FrameWriter(link.commands.on('error', () => undefined))
     readFrames(
-      this.child.stdout,
+      link.events,
       eventSchema,
       (event) => {
         this.silentPings = 0
-        onEvent(event)
+        if (event.kind === 'survivor') return void this.survivors.push(event)
+        if (event.kind !== 'ready') return onEvent(event, this)
+        this.isBusy = isBusy
+        this.delegated = event.delegated
+        this.ready.resolve(this)
       },
       (error) => this.kill(error.message),
     )
-    this.closed = new Promise((resolve) => this.child.on('close', () => resolve()))
+    this.closed = link.closed
     this.keepWatch()
     void this.closed.then(() => {
       this.hasEnded = true
       this.endWatch()
+      this.ready.reject(new CodedError('exec.guardian_lost'))
     })
   }
 
   get pid(): number | undefined {
-    return this.child.pid
+    return this.link.pid
   }
 
   /** Has no effect when the guardian has ended. @throws CodedError `limit.exceeded`: the command is too large. */
@@ -115,13 +135,21 @@ export class GuardianProcess {
 
   /** Sends KILL. The caller has to end the commands that the guardian had started. */
   kill(reason: string): void {
-    this.logger.error({ guardian: this.child.pid, reason }, 'the guardian is killed')
-    this.child.kill('SIGKILL')
+    this.logger.error({ guardian: this.pid, reason }, 'the guardian is killed')
+    this.link.kill()
   }
 
-  /** Closes the pipe. The guardian then ends all commands that are left, and itself. */
+  /** Leaves the guardian and its commands to the next node. */
+  async detach(): Promise<void> {
+    await this.flushed()
+    this.hasEnded = true
+    this.endWatch()
+    this.link.drop()
+  }
+
+  /** Ends a guardian whose commands have ended. */
   async stop(): Promise<void> {
-    this.child.stdin.end()
+    this.send({ kind: 'shut-down' })
     const overdue = setTimeout(() => this.kill('it does not leave'), LEAVE_MS)
     await this.closed
     clearTimeout(overdue)
@@ -146,11 +174,58 @@ export class GuardianProcess {
     if (this.silentPings++ >= SILENT_PINGS_MAX) this.kill('it does not answer')
     else this.send({ kind: 'ping' })
   }
+}
 
-  /** The guardian writes to stderr only when it fails. */
-  private report(text: string): void {
-    this.logger.error({ guardian: this.child.pid, text }, 'the guardian failed')
+function linkToChild(child: GuardianChild, logger: Logger): GuardianLink {
+  const { pid, stdin, stdout, stderr } = child
+  child.on('error', (error) => logger.error({ error: error.message }, 'the guardian cannot be started'))
+  stderr
+    .setEncoding('utf8')
+    .on('data', (text: string) => logger.error({ guardian: pid, text }, 'the guardian failed'))
+  return {
+    pid,
+    commands: stdin,
+    events: stdout,
+    closed: new Promise((resolve) => child.on('close', () => resolve())),
+    kill: () => child.kill('SIGKILL'),
+    drop: () => {
+      for (const pipe of [stdin, stdout, stderr]) pipe.destroy()
+      child.unref()
+    },
   }
+}
+
+function linkToSocket(path: string, identity: ProcessIdentity): GuardianLink {
+  const socket = withShortPath(path, (short) => connect(short))
+  return {
+    pid: identity.pid,
+    commands: socket,
+    events: socket,
+    closed: new Promise((resolve) => socket.on('close', () => resolve())),
+    kill: () => {
+      if (isAlive(identity)) sendSignal(identity.pid, 'SIGKILL')
+      socket.destroy()
+    },
+    drop: () => socket.destroy(),
+  }
+}
+
+/**
+ * Ends the commands that have outlived their node, each with its grace period. Call it only while no node uses the directory.
+ * @returns the executions that were still running.
+ */
+export async function endSurvivors(directory: string, logger: Logger): Promise<readonly ExecutionId[]> {
+  const guardians = await GuardianProcess.attachAll({
+    directory,
+    logger,
+    onEvent: () => undefined,
+    isBusy: () => true,
+  })
+  for (const guardian of guardians) guardian.send({ kind: 'shut-down' })
+  await Promise.all(guardians.map(({ closed }) => closed))
+  return guardians
+    .flatMap(({ survivors }) => survivors)
+    .flatMap(({ executionId, endedAt }) => (endedAt === undefined ? executionId : []))
 }
 
 /** @throws CodedError `exec.guardian_lost` if the process cannot be spawned. */

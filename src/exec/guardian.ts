@@ -15,6 +15,7 @@ import type { ExecutionJournal } from './journal.ts'
 import { buildMarkerVariables, readGuardianOwnerId } from './markers.ts'
 import type { GuardianCommand, GuardianEvent, RunCommand } from './protocol.ts'
 import { type SpawnedCommand, spawnCommand } from './spawn-command.ts'
+import { SurvivingCommand } from './surviving-command.ts'
 import type { OrphanOwner } from './termination.ts'
 
 /**
@@ -34,6 +35,8 @@ interface GuardianInit {
   readonly delegated: string | undefined
   readonly clock: Clock
   readonly send: (event: GuardianEvent) => void
+  /** Opens the socket for a later node. */
+  readonly listen: () => void
 }
 
 /** The guardian without its pipes: handles commands, sends events and supervises every execution. */
@@ -45,6 +48,8 @@ export class Guardian {
    * be attributed to another execution.
    */
   private readonly lingering = new Set<GuardedExecution>()
+  /** Stays after the end of a command, until the node has released it. */
+  private readonly survivors = new Map<ExecutionId, SurvivingCommand>()
   private readonly started: StartedContainers
   private pollTimer: NodeJS.Timeout | undefined
   private leaving = false
@@ -64,15 +69,18 @@ export class Guardian {
   }
 
   /** A command about an execution that has already ended has no effect. */
-  handle(command: GuardianCommand): void {
+  handle(command: Exclude<GuardianCommand, { kind: 'shut-down' }>): void {
+    const survivor = 'executionId' in command ? this.survivors.get(command.executionId) : undefined
     switch (command.kind) {
       case 'run':
         return this.run(command)
       case 'extend':
+        if (survivor !== undefined) survivor.deadline = command.deadline
         return this.executions.get(command.executionId)?.extend(command.deadline)
       case 'feed':
         return this.executions.get(command.executionId)?.feed(command.deadline, command.bytes)
       case 'input':
+        survivor?.onInput(command.bytes)
         return this.executions.get(command.executionId)?.takeInput(command.bytes)
       case 'keys':
         return this.executions.get(command.executionId)?.type(command.bytes)
@@ -85,7 +93,14 @@ export class Guardian {
       case 'interrupt':
         return this.executions.get(command.executionId)?.interrupt(command.graceMs)
       case 'acknowledge':
-        return this.executions.get(command.executionId)?.acknowledge(command.credit)
+        return (survivor ?? this.executions.get(command.executionId))?.acknowledge(command.credit)
+      case 'progress':
+        return survivor?.onProgress(command)
+      case 'resume':
+        return survivor?.resume()
+      case 'release':
+        this.survivors.delete(command.executionId)
+        return survivor?.end()
       case 'ping':
         return this.init.send({ kind: 'pong' })
       default:
@@ -93,12 +108,33 @@ export class Guardian {
     }
   }
 
-  /** Called when the node is gone. Kills all executions without a grace period (ADR 0006). Resolves when they have terminated, or on timeout. */
-  async leave(): Promise<void> {
+  /** Whether no command runs, and no outcome waits for a node. */
+  get isIdle(): boolean {
+    return this.executions.size + this.survivors.size === 0
+  }
+
+  get hasSurvivors(): boolean {
+    return this.survivors.size > 0
+  }
+
+  reportSurvivors(): void {
+    for (const survivor of this.survivors.values()) this.init.send(survivor.describe())
+  }
+
+  /** Kills the commands that need their node, without a grace period (ADR 0006). Resolves when they have terminated, or on timeout. */
+  async onNodeGone(maySurvive: boolean): Promise<void> {
     this.leaving = true
-    const all = [...this.executions.values()]
-    for (const execution of all) execution.kill('killed-on-order')
-    await Promise.all(all.map((execution) => execution.quiet))
+    if (!maySurvive) this.survivors.clear()
+    for (const survivor of this.survivors.values()) survivor.detach()
+    const attached = [...this.executions].flatMap(([id, one]) => (this.survivors.has(id) ? [] : one))
+    for (const execution of attached) execution.kill('killed-on-order')
+    await Promise.all(attached.map((execution) => execution.quiet))
+  }
+
+  /** Like `onNodeGone`, and ends the other commands with their grace period. */
+  async shutDown(): Promise<void> {
+    for (const survivor of this.survivors.values()) survivor.end()
+    await Promise.all([this.onNodeGone(true), ...[...this.executions.values()].map(({ quiet }) => quiet)])
   }
 
   private run(command: RunCommand): void {
@@ -119,9 +155,32 @@ export class Guardian {
     }
   }
 
+  private addSurvivor(
+    { executionId, deadline, survival: terms }: RunCommand,
+    leader: ProcessIdentity,
+  ): SurvivingCommand | undefined {
+    if (terms === undefined) return undefined
+    const survivor = new SurvivingCommand({
+      ...leader,
+      executionId,
+      deadline,
+      terms,
+      send: this.init.send,
+      acknowledge: (credit) => this.executions.get(executionId)?.acknowledge(credit),
+      end: (graceMs) => this.executions.get(executionId)?.end(graceMs),
+    })
+    this.survivors.set(executionId, survivor)
+    this.init.listen()
+    return survivor
+  }
+
   private async guard(command: RunCommand, spawned: SpawnedCommand): Promise<void> {
     const { executionId } = command
-    const { journal, clock, send, directory } = this.init
+    const { journal, clock, directory } = this.init
+    const survivor = this.addSurvivor(command, spawned.identity)
+    const send: GuardianInit['send'] = survivor
+      ? (event) => survivor.onEvent(event, clock.now())
+      : this.init.send
     const ownerOfOrphan = (orphan: ProcessInfo): OrphanOwner => this.ownerOfOrphan(orphan, executionId)
     const containers = new CommandContainers(command, directory, this.started)
     const execution = new GuardedExecution(command, spawned, { clock, send, ownerOfOrphan, containers })
@@ -183,6 +242,7 @@ export class Guardian {
 
   private poll(): void {
     for (const execution of this.executions.values()) execution.poll()
+    for (const survivor of this.survivors.values()) survivor.poll(this.init.clock.now())
     if (this.nodeGuard !== undefined && this.init.clock.now() >= this.nodeGuard.killAt)
       this.killNode(this.nodeGuard.label)
   }

@@ -1,6 +1,6 @@
 /**
  * exec: runs commands under the node's guardian, a small second process that owns the process groups. A command ends
- * when it is done, on order, at its deadline, or when the node is gone. Its end is reported only after it is proven
+ * when it is done, on order, at its deadline, or with its node unless it is detached (`survival.ts`). Its end is reported only after it is proven
  * that no process of it is left. This module decides nothing about what runs. Decision:
  * `docs/decisions/0006-guardian.md`.
  *
@@ -37,8 +37,17 @@ export {
   jsonText,
 } from './functions/index.ts'
 export { GuardianClient } from './guardian-client.ts'
+export { endSurvivors } from './guardian-process.ts'
 export type { Leftover } from './leftovers.ts'
 export { LoginPath } from './login-path.ts'
 export { executionOfProcess } from './markers.ts'
 export type { ProcessOwner } from './process-owner.ts'
+export type { OutputProgress, OutputSpan } from './protocol.ts'
 export type { TerminalStart, WindowSize } from './pseudo-terminal.ts'
+export {
+  FIRST_OUTPUT_SPAN,
+  findSpanAt,
+  type SurvivalTerms,
+  type Survivor,
+  type Survivors,
+} from './survival.ts'

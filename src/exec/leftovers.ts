@@ -1,5 +1,5 @@
 import type { ExecutionId, Logger } from '../base/index.ts'
-import type { ProcessIdentity } from '../os/index.ts'
+import type { ProcessIdentity, ProcessInfo } from '../os/index.ts'
 import { CommandCgroup } from './command-group.ts'
 import {
   closeGate,
@@ -10,6 +10,7 @@ import {
 } from './containers/places.ts'
 import type { ExecutionJournal, StartedExecution } from './journal.ts'
 import { executionMarker, ownerMarker } from './markers.ts'
+import type { ProcessTable } from './process-table.ts'
 import { endProcesses, ProcessSearch } from './termination.ts'
 
 /** An execution that was still running when its guardian was lost. */
@@ -30,12 +31,18 @@ export interface LeftoversInit {
   readonly logger: Logger
 }
 
+/** The guardians that still work, and their executions. */
+export interface GuardedWork {
+  readonly isGuardian: (info: ProcessInfo) => boolean
+  readonly executions: () => readonly ExecutionId[]
+}
+
 export type ExecutionTrace = Omit<StartedExecution, 'leader'> & {
   readonly leader: StartedExecution['leader'] | undefined
 }
 
 /**
- * Kills this node's earlier guardians and everything that they started. Runs at node startup and after a guardian is lost. Each execution
+ * Kills this node's lost guardians and everything that they started. Runs at node startup and after a guardian is lost. Each execution
  * is found by its journal record, its groups and its marker. A further search by the owner marker finds unrecorded processes.
  *
  * @param traces executions that the node remembers in addition to the journal; `undefined` at startup.
@@ -43,14 +50,18 @@ export type ExecutionTrace = Omit<StartedExecution, 'leader'> & {
 export async function endLeftovers(
   { journal, directory, owner, logger, delegated }: LeftoversInit,
   traces: readonly ExecutionTrace[] | undefined,
+  guarded: GuardedWork,
 ): Promise<Leftover[]> {
   const recorded = journal.load((path) => logger.warn({ path }, 'a damaged record of a command was removed'))
   const byId = new Map<ExecutionId, ExecutionTrace>(traces?.map((trace) => [trace.executionId, trace]))
-  for (const record of recorded) byId.set(record.executionId, record)
+  const spared = guarded.executions()
+  for (const record of recorded)
+    if (!spared.includes(record.executionId)) byId.set(record.executionId, record)
+  const sparedContainers = spared.map((executionId) => containerNameOf(owner, executionId))
   // On a running node, close only the lost executions' gates, because other containers may be meant for the next guardian.
   const lost = Array.from(byId.keys(), (executionId) => containerNameOf(owner, executionId))
-  const containers = listFolderOrEmpty(containersFolder(directory)).filter(
-    (name) => traces === undefined || lost.includes(name),
+  const containers = listFolderOrEmpty(containersFolder(directory)).filter((name) =>
+    traces === undefined ? !sparedContainers.includes(name) : lost.includes(name),
   )
   const areClosed = containers.map((name) => closeGate(directory, name)).every(Boolean)
   // This search comes first: while the parents live, it also finds children that cleared their environment.
@@ -59,6 +70,7 @@ export async function endLeftovers(
       leader: undefined,
       marker: ownerMarker(owner),
       mounts: containers.map(gateMarkOf),
+      spares: (info, table) => isGuarded(info, table, guarded),
       groupOutlivesLeader: false,
     }),
   )
@@ -85,4 +97,13 @@ export async function endLeftovers(
     groupOf(executionId)?.remove()
     return leftover
   })
+}
+
+/** A process in a container of Docker descends from its daemon, so only its marker tells its execution. */
+function isGuarded(info: ProcessInfo, table: ProcessTable, { isGuardian, executions }: GuardedWork): boolean {
+  const ancestors = new Set([info])
+  for (const { parent } of ancestors) ancestors.add(table.get(parent) ?? info)
+  return (
+    [...ancestors].some(isGuardian) || executions().some((id) => table.carries(info.pid, executionMarker(id)))
+  )
 }

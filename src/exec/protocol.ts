@@ -1,8 +1,9 @@
 /**
- * The messages between node and guardian. Commands go to the guardian's stdin, events come from its stdout. Both
- * processes run the same version of the program. The guardian still checks everything that it reads, because it has to
- * work when the node does not.
+ * The messages between node and guardian. They pass through the guardian's stdin and stdout, or through its socket for a later node.
+ * That node may be newer, so this is a released format: a node must keep speaking every `GUARDIAN_PROTOCOL` that was released. Only
+ * `run`, `feed` and `guard-node` may change freely, because a node sends them only to a guardian that it has started.
  */
+
 import { z } from 'zod'
 import {
   type BootMs,
@@ -40,6 +41,24 @@ const windowSchema = z.strictObject({
   rows: z.number().int().min(0).max(LIMITS.terminalSideMax),
 })
 
+export const GUARDIAN_PROTOCOL = 1
+
+const count = z.int().min(0)
+const streamBytesSchema = z.strictObject({ stdout: count, stderr: count })
+
+/** From `offset` on, the task's output comes from `source`. The other fields count the command's bytes before that offset. */
+const spanSchema = streamBytesSchema.extend({ offset: count, source: z.enum(['stdout', 'stderr', 'node']) })
+export type OutputSpan = z.output<typeof spanSchema>
+
+const progressSchema = z.strictObject({
+  /** The task's output before this offset needs no replay. */
+  storedBytes: count,
+  spans: z.array(spanSchema),
+  /** The names of the secrets that were masked so far. */
+  masked: z.array(z.string()),
+})
+export type OutputProgress = z.output<typeof progressSchema>
+
 const runSchema = executionMessage('run', {
   argv: z.tuple([z.string()], z.string()),
   cwd: z.string().optional(),
@@ -53,6 +72,10 @@ const runSchema = executionMessage('run', {
   nice: z.int().optional(),
   client: z.strictObject({ name: z.string().regex(/^[\w-]+$/), isOwn: z.boolean() }).optional(),
   hasWrappers: z.literal(true).optional(),
+  /** See `SurvivalTerms`. */
+  survival: z
+    .strictObject({ state: bytesSchema, endAt: bootMsSchema.optional(), overlapBytes: count, graceMs: count })
+    .optional(),
   /** The command does not inherit the guardian's environment. */
   isIsolated: z.literal(true).optional(),
   limits: z
@@ -87,6 +110,13 @@ export const commandSchema = z.discriminatedUnion('kind', [
   /** Returns flow-control credit after the node has consumed a chunk of output. */
   executionMessage('acknowledge', { credit: z.number().int().min(1) }),
   z.strictObject({ kind: z.literal('ping') }),
+  /** `spans` replaces the known ones from its first offset on. */
+  executionMessage('progress', progressSchema.shape),
+  /** Replays the held output of a survivor, and continues with its events. */
+  executionMessage('resume', {}),
+  executionMessage('release', {}),
+  /** Ends all commands, each with its grace period, and then the guardian. */
+  z.strictObject({ kind: z.literal('shut-down') }),
 ])
 
 export type GuardianCommand = z.output<typeof commandSchema>
@@ -121,9 +151,26 @@ const endedSchema = executionMessage('ended', {
   usage: z.strictObject({ cpuMs: z.int(), peakMemoryMib: z.int().optional() }).optional(),
 })
 
+const survivorSchema = executionMessage('survivor', {
+  pid: pidSchema,
+  startTicks: startTicksSchema,
+  state: bytesSchema,
+  deadline: deadlineSchema,
+  endedAt: bootMsSchema.optional(),
+  /** `replayFrom` counts the bytes of each stream that the guardian no longer holds. */
+  output: progressSchema.extend({ replayFrom: streamBytesSchema }),
+  input: z.strictObject({ takenBytes: count, readBytes: count, isEnded: z.boolean() }),
+})
+export type SurvivorEvent = z.output<typeof survivorSchema>
+
 export const eventSchema = z.discriminatedUnion('kind', [
-  /** The first event of a guardian, except for warnings. */
-  z.strictObject({ kind: z.literal('ready') }),
+  /** A guardian greets each node with its survivors, and then with `ready`. */
+  survivorSchema,
+  z.strictObject({
+    kind: z.literal('ready'),
+    protocol: z.literal(GUARDIAN_PROTOCOL),
+    delegated: z.string().optional(),
+  }),
   executionMessage('started', { pid: pidSchema, startTicks: startTicksSchema }),
   executionMessage('output', { stream: z.enum(['stdout', 'stderr']), bytes: bytesSchema }),
   /** The command has read this many bytes of its standard input in all. */

@@ -59,6 +59,8 @@ export interface ProcessCriteria {
   readonly known?: readonly ProcessIdentity[]
   /** The caller has just started the leader, which makes the first searches cheaper. */
   readonly isNew?: boolean
+  /** Exempts a process that has the marker. */
+  readonly spares?: (info: ProcessInfo, table: ProcessTable) => boolean
   /** Attributes an orphan that has no marker variable. Absent unless this process is a subreaper. */
   readonly ownerOfOrphan?: (orphan: ProcessInfo) => OrphanOwner
 }
@@ -139,7 +141,9 @@ export class ProcessSearch {
     if (leader !== undefined && info.startTicks < leader.startTicks) return false
     if (this.knows(info) || controlGroup?.holds(info.pid) === true) return true
     if (this.groupIsOurs && (info.group === leader?.pid || info.session === leader?.pid)) return true
-    return info.alive && (table.carries(info.pid, marker) || mounts.some((mark) => hasMount(info.pid, mark)))
+    const isMarked =
+      info.alive && (table.carries(info.pid, marker) || mounts.some((mark) => hasMount(info.pid, mark)))
+    return isMarked && this.criteria.spares?.(info, table) !== true
   }
 
   /** Children of this process that carry no mark and are young enough to belong to the execution. */

@@ -125,12 +125,20 @@ export class TrackedExecution implements FedExecution {
         ...(isIsolated && { isIsolated }),
         ...(client && { client }),
         ...(hasWrappers && { hasWrappers }),
+        ...(init.spec.survival && { survival: { ...init.spec.survival, graceMs: init.stopGraceMs } }),
       })
       this.isGuarded = true
     } catch (thrown) {
       const reason = toCodedError(thrown).message
       this.fail(new CodedError('exec.spawn_failed', { command: program, reason }).toShape())
     }
+  }
+
+  /** Takes over a command that runs under the guardian of an earlier node. */
+  resume(leader: StartedExecution['leader']): void {
+    this.isGuarded = true
+    this.onStarted(leader)
+    this.init.send({ kind: 'resume', executionId: this.executionId })
   }
 
   onStarted(leader: StartedExecution['leader']): void {
@@ -228,6 +236,8 @@ export class TrackedExecution implements FedExecution {
 
   /** Bounds the time for draining output, so that a stalled reader cannot delay `ended` forever. */
   private limitDrain(): void {
+    // Replayed output may be large, and waits only for the disk.
+    if (this.init.spec.isResumed === true) return
     this.drainLimit ??= setTimeout(() => {
       this.pieces.length = 0
       this.settle()

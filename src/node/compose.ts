@@ -186,6 +186,7 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     streams: network.streams,
     freePort: findFreePort,
     executor: execution.executor,
+    survivors: execution.guardian,
     functions: execution.functions,
     images: execution.images,
     loginPath: execution.loginPath,

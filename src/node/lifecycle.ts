@@ -5,6 +5,8 @@ import type { NodeConfig } from './config/index.ts'
 export class Lifecycle {
   readonly stopped: Promise<void>
   readonly stopTimeout: () => Promise<void>
+  /** Whether detached commands go on for the next node. Only a stop that is neither a failure nor a restart ends them. */
+  keepsTasks = true
   private readonly undo: (() => void | Promise<void>)[] = []
   private stopping: Promise<void> | undefined
   private settle: (failure: CodedError | undefined) => void = () => undefined
@@ -34,7 +36,8 @@ export class Lifecycle {
     return failure
   }
 
-  stop(failure?: CodedError): Promise<void> {
+  stop(failure?: CodedError, isRestart = false): Promise<void> {
+    if (this.stopping === undefined) this.keepsTasks = isRestart || failure !== undefined
     this.stopping ??= this.unwind().then((own) => this.settle(failure ?? own))
     return this.stopping
   }

@@ -8,6 +8,7 @@ import { resolve } from 'node:path'
 import { type Logger, toCodedError } from '../base/index.ts'
 import {
   claimDelegation,
+  endSurvivors,
   type FunctionHandler,
   type FunctionRegistry,
   type Leftover,
@@ -93,14 +94,19 @@ async function bringUp(
   devices.start()
   void gpus.start(config.gpuSystemRoot)
   lifecycle.onStop(() => devices.stop())
+  if (config.runsNoCommands) await endSurvivors(composed.guardian.directory, logger)
   const leftovers = config.runsNoCommands ? [] : await startGuardian(composed, lifecycle)
+  // Until the worker has taken over the surviving commands, it would answer that their ranks and folders are unused.
+  const reattached = Promise.withResolvers<void>()
+  if (composed.guardian.inheritedExecutions.length > 0) node.rpc.gate = reattached.promise
   await network.start()
   lifecycle.onStop(() => network.stop())
   await listening.add(createPeerListener(network, config), { host: config.peerHost })
   lifecycle.onStop(() => awake.stop())
   await node.start(await executor.proveLeftovers(leftovers))
+  reattached.resolve()
   awake.notice()
-  lifecycle.onStop(() => node.stop(lifecycle.stopTimeout()))
+  lifecycle.onStop(() => node.stop(lifecycle.stopTimeout(), lifecycle.keepsTasks))
   for (const start of hooks.all('start')) await start()
   // A change of the GPUs is announced at once, and not with the next refresh of the record.
   gpus.onChanged(() => node.membership.refreshRecord())
@@ -139,9 +145,8 @@ async function startGuardian(
   lifecycle.onStop(() => loginPath?.stop())
   // Only a lending machine runs the login profile at startup. Others run it when their owner runs a command locally.
   if (config.remote.lends) void loginPath?.refresh()
-  const ended = await guardian.start()
-  lifecycle.onStop(() => guardian.stop().then(() => containers.stop()))
-  return containers.start(ended)
+  lifecycle.onStop(() => guardian.stop(lifecycle.keepsTasks).then(() => containers.stop()))
+  return containers.start(await guardian.start())
 }
 
 function recordStart({ events, identity, life }: OpenedNode): void {

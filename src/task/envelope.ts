@@ -13,6 +13,7 @@ const payloadSchema = z.object({
   task_description: z.string(),
   resources: resourcesSchema.optional(),
   priority: z.int().min(0).max(LIMITS.taskPriorityMax).optional().catch(undefined),
+  detached: z.boolean().optional(),
   shared: sharedFactsSchema.optional().catch(undefined),
 })
 
@@ -67,7 +68,7 @@ export function offerFromCancel(cancel: TaskMessageOf<'remote_task_cancel'>, sub
 function payloadOf({
   payload,
   secrets,
-}: Envelope): Pick<OfferRecord, 'work' | 'resources' | 'priority' | 'shared'> {
+}: Envelope): Pick<OfferRecord, 'work' | 'resources' | 'priority' | 'shared' | 'isDetachedAtHome'> {
   let value: unknown
   try {
     value = JSON.parse(payload)
@@ -77,12 +78,13 @@ function payloadOf({
   // The schemas are applied separately, because parsing with their intersection takes twice as long.
   const [parsed, work] = [payloadSchema.safeParse(value), workSchema.safeParse(value)]
   if (parsed.success && work.success) {
-    const { resources, priority, shared } = parsed.data
+    const { resources, priority, shared, detached } = parsed.data
     return {
       work: withSecretValues(work.data, secrets),
       resources,
       ...(priority !== undefined && { priority }),
       ...(shared && { shared }),
+      ...(detached && { isDetachedAtHome: true }),
     }
   }
   const issue = (parsed.error ?? work.error)?.issues[0]

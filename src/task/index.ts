@@ -42,7 +42,14 @@ export {
 } from './messages.ts'
 export { needsNewPlacement } from './newest-attempt.ts'
 export type { WorkerEffect, WorkerEvent } from './offer-events.ts'
-export { decodeOfferRecord, encodeOfferRecord, type OfferRecord } from './offer-record.ts'
+export {
+  decodeOfferRecord,
+  decodeReattachState,
+  encodeOfferRecord,
+  encodeReattachState,
+  type OfferRecord,
+  type ReattachState,
+} from './offer-record.ts'
 export { OfferedTask } from './offered-task.ts'
 export type { OutputLog, OutputLogs, OutputPiece } from './output-log.ts'
 export { readableRecords } from './record-codec.ts'

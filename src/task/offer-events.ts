@@ -7,7 +7,7 @@ import type { StopCause } from './stop-causes.ts'
 
 export type WorkerEvent =
   | { readonly type: 'offered' }
-  | { readonly type: 'started'; readonly pid: number }
+  | { readonly type: 'started'; readonly pid: number; readonly agoMs?: number | undefined }
   /** The submitter has bound the attempt after its offer. */
   | { readonly type: 'bound' }
   /** The authority does not renew the lease, so the execution will end unless the submitter binds it. */
@@ -15,7 +15,7 @@ export type WorkerEvent =
   | { readonly type: 'stop'; readonly cause: StopCause }
   /** A cancel that lets the command save its work first. */
   | { readonly type: 'interrupt' }
-  | { readonly type: 'ended'; readonly outcome: Outcome }
+  | { readonly type: 'ended'; readonly outcome: Outcome; readonly agoMs?: number | undefined }
   /** The submitter has acknowledged the result. */
   | { readonly type: 'acknowledged' }
   /** The submitter can be reached (again), so messages that it may have missed are repeated. */

@@ -29,8 +29,10 @@ const recordSchema = z.object({
   leaseStart: leaseStartSchema.optional(),
   /** TTL of the submitter's own lease. Absent for a detached task, which continues while its submitter is away. */
   attachedTtlMs: z.number().optional(),
+  /** Marks a detached task of this node itself, for which `attachedTtlMs` is always absent. */
+  isDetachedAtHome: z.boolean().optional(),
   traceparent: z.string().optional(),
-  /** A boot clock reading. It need not stay valid across a restart, because a restart ends the attempt. */
+  /** A boot clock reading. It need not stay valid across a reboot, which ends the attempt. */
   deadlineAt: z.number().transform(bootMs).optional(),
   /** Absent when only the end is known: for a cancel that arrived before the offer, and for a finished attempt. */
   work: workSchema.optional(),
@@ -56,10 +58,31 @@ const recordSchema = z.object({
 /** The worker's record of one attempt. Once the submitter has acknowledged the result, only a tombstone remains. */
 export type OfferRecord = Readonly<z.output<typeof recordSchema>>
 
-/** A restart ends the attempt, so the journal needs no values of secrets. */
+/** The values of secrets stay off the disk. After a restart they come from the guardian. */
 export const encodeOfferRecord = (record: OfferRecord): Uint8Array =>
   encodeRecord(
     record.work && hasSecrets(record.work) ? { ...record, work: withoutSecretValues(record.work) } : record,
   )
 export const decodeOfferRecord = (bytes: Uint8Array): OfferRecord =>
   decodeRecord(recordSchema, bytes, 'offer record')
+
+const reattachSchema = z.object({
+  /** The record at the command's start, with the values of its secrets. */
+  record: recordSchema,
+  startedAt: z.number().transform(bootMs),
+  gpus: z.array(z.string()).readonly(),
+  /** The copy of the task's folder. */
+  copy: z
+    .object({ folder: z.string(), git: z.object({ commit: z.string(), isDirty: z.boolean() }).optional() })
+    .optional(),
+  /** Lines that precede the command's output. */
+  notices: z.string(),
+})
+
+/** The state that a worker leaves with its guardian. A newer version reads it after an upgrade, so it is a released format. */
+export type ReattachState = Readonly<z.output<typeof reattachSchema>>
+
+export const encodeReattachState: (state: ReattachState) => Uint8Array = encodeRecord
+
+export const decodeReattachState = (bytes: Uint8Array): ReattachState =>
+  decodeRecord(reattachSchema, bytes, 'state of a running task')

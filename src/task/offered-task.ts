@@ -13,8 +13,8 @@
  *   are journalled first. One is an execution at home without a lease or a serial number, because nothing else would
  *   tell the next incarnation that it had begun. The other is a detached attempt that is bound: its submitter takes a worker
  *   that does not know it as proof that it never began.
- * - *A stop takes effect before it is on disk.* After a crash the guardian has ended the execution whatever the journal
- *   says, and a stop must not wait for a disk.
+ * - *A stop takes effect before it is on disk.* The guardian completes it even if the node crashes, and a stop must not
+ *   wait for a disk.
  * - *A result is sent before it is on disk, and repeated until it is acknowledged* (ADR 0018). The submitter
  *   acknowledges a result when its own disk has it, and reports it to no user before that. So a crash that takes the
  *   result from both nodes breaks no promise. A result that is not acknowledged soon is written to disk. It is sent
@@ -46,6 +46,8 @@ export class OfferedTask {
   private readonly nextEnd: () => number
   private effects: WorkerEffect[] = []
   private now = 0 as UnixMs
+  /** When the event happened. That is before `now` for a start or an end that a restarted node learns of. */
+  private eventAt = 0 as UnixMs
   private isReleased = false
   private isInterrupted = false
 
@@ -71,6 +73,7 @@ export class OfferedTask {
   handle(event: WorkerEvent, now: UnixMs): readonly WorkerEffect[] {
     this.effects = []
     this.now = now
+    this.eventAt = (now - Math.round(('agoMs' in event && event.agoMs) || 0)) as UnixMs
     this.dispatch(event)
     return this.effects
   }
@@ -116,6 +119,8 @@ export class OfferedTask {
   }
 
   private onStarted(pid: number): void {
+    // A restarted node learns of the start again.
+    if (this.current.starts > 0) return
     if (this.current.state !== 'starting' && this.current.state !== 'ending') return
     this.current = { ...this.current, starts: 1, pid }
     this.enter('start')
@@ -200,7 +205,7 @@ export class OfferedTask {
 
   private conclude(end: Outcome): void {
     const { leaseId, runs } = this.current
-    const ranMs = ranMsOf(runs, this.now)
+    const ranMs = ranMsOf(runs, this.eventAt)
     const outcome = ranMs === undefined ? end : { ...end, ranMs }
     this.current = {
       ...this.current,
@@ -301,7 +306,7 @@ export class OfferedTask {
   }
 
   private enter(state: RunState): void {
-    const change = { state, atUnixMs: this.now }
+    const change = { state, atUnixMs: this.eventAt }
     this.current = { ...this.current, runs: [...this.current.runs, change] }
     this.effects.push({ type: 'run', change, cancelLatencyMs: cancelLatencyMs(this.current.runs) })
   }

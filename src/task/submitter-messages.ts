@@ -30,6 +30,7 @@ export function envelopeMessage(
       resources: task.demand.resources,
       priority: task.demand.priority,
       session_id: task.demand.session,
+      detached: isRemote || task.attached ? undefined : true,
       shared: isShared ? sharedFactsOf(task, attempt) : undefined,
     }),
     populi_scope_id: task.scope,

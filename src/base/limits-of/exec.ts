@@ -7,6 +7,10 @@ export const EXEC_LIMITS = {
   executionsMax: 256,
   /** Unacknowledged output of one command that the guardian may have sent. It is enough for a local pipe, and bounds what a stalled reader costs in memory. At the limit, the command blocks when it writes. */
   execWindowBytesMax: MiB,
+  /** Output of one command that the guardian holds in memory while no node runs. At the limit, the command blocks when it writes. */
+  execHeldBytesMax: 32 * MiB,
+  /** Changes between stdout and stderr in output that is not stored yet. Beyond the limit, a crash of the node loses the oldest of that output. */
+  execOutputSpansMax: 4096,
   /** Output that the guardian gathers for one message while earlier output is on its way: half of the window. At the limit, it is sent. */
   execPieceBytesMax: 512 * KiB,
   /** A frame between node and guardian. Linux accepts 2 MiB of arguments and environment, and their encoding needs the rest. A larger command is refused. */

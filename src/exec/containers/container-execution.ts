@@ -45,6 +45,11 @@ export interface ContainerContext {
   ) => Promise<{ readonly user: string; readonly env: Readonly<Record<string, string>> }>
 }
 
+interface RunningClient {
+  readonly client: Execution
+  readonly plan: Pick<ContainerPlan, 'spec' | 'pipe'>
+}
+
 export class ContainerExecution implements Execution {
   readonly executionId: ExecutionId
   readonly started: Promise<{ readonly pid: number }>
@@ -71,7 +76,7 @@ export class ContainerExecution implements Execution {
     this.deadline = spec.deadline
     this.name = containerNameOf(context.owner, container.inside ?? spec.executionId)
     if (container.inside === undefined) context.removal.keep(this.name)
-    const running = this.start(reader)
+    const running = spec.isResumed === true ? this.resume(reader) : this.start(reader)
     this.started = running.then(({ client }) => client.started)
     this.started.catch(() => undefined)
     this.ended = running
@@ -97,7 +102,12 @@ export class ContainerExecution implements Execution {
     else this.client.interrupt()
   }
 
-  private async start(reader: OutputReader): Promise<{ client: Execution; plan: ContainerPlan }> {
+  private async resume(reader: OutputReader): Promise<RunningClient> {
+    this.client = this.context.run(this.spec, reader)
+    return { client: this.client, plan: { spec: this.spec, pipe: undefined } }
+  }
+
+  private async start(reader: OutputReader): Promise<RunningClient> {
     const { engine, directory, owner, run } = this.context
     const { spec, container, name, executionId } = this
     const { user, env } = await this.context.account(this.over.signal)
@@ -141,6 +151,7 @@ export class ContainerExecution implements Execution {
         input,
         terminal,
         client: { name, isOwn },
+        survival: spec.survival,
       },
       (stream, chunk) => {
         const isSaid = (stream === 'stderr' || terminal !== undefined) && this.head.length < HEAD_CHARS_MAX
@@ -186,7 +197,7 @@ export class ContainerExecution implements Execution {
   /** Drops `usage` and `left`, because they describe the engine's processes and not the command. */
   private async after(
     { usage: _usage, left: _left, ...end }: ExecutionEnd,
-    plan: ContainerPlan,
+    plan: RunningClient['plan'],
   ): Promise<ExecutionEnd> {
     const { removal, engine } = this.context
     if (this.container.inside !== undefined) return end
@@ -198,8 +209,8 @@ export class ContainerExecution implements Execution {
     return { ...end, ...failure, quiet: end.quiet && isProven }
   }
 
-  /** Finds out whether the command or the engine failed. The exit code of the engine's client does not distinguish the two. */
-  private async failure(plan: ContainerPlan): Promise<Partial<ExecutionEnd>> {
+  /** The exit code of the client does not tell whether the command or the engine has failed. */
+  private async failure(plan: RunningClient['plan']): Promise<Partial<ExecutionEnd>> {
     const { engine, call } = this.context
     const { image } = this.container
     const unstarted = (error: CodedError): Partial<ExecutionEnd> => ({

@@ -8,6 +8,7 @@ import { type ContainerContext, ContainerExecution } from './container-execution
 import { createEngineCall, type Engine, type EngineCall, type EngineName, findEngine } from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
 import { Images } from './images.ts'
+import { containerNameOf } from './places.ts'
 import { ContainerCleanup } from './removal.ts'
 import { StartedContainers, writeWrappers } from './wrappers.ts'
 
@@ -69,13 +70,14 @@ export class Containers {
     })
     const started = new StartedContainers(directory, owner, this.call)
     this.parts = { removal, started }
+    for (const id of this.init.guardian.inheritedExecutions) removal.keep(containerNameOf(owner, id))
     this.found = undefined
     await Promise.all([
       ...removal.left.map((name) => removal.repairOwners(name)),
-      ...started.executions.map((id) => started.end(id)),
+      ...this.endedAmong(started).map((id) => started.end(id)),
     ])
     void this.sweep()
-    const unproven = started.executions.map((id) => ({
+    const unproven = this.endedAmong(started).map((id) => ({
       executionId: id as ExecutionId,
       quiet: false,
       processes: [],
@@ -96,12 +98,18 @@ export class Containers {
   /** @throws CodedError `container.no_engine`, and see `GuardianClient.run`. */
   run(spec: ExecutionSpec, reader: OutputReader): Execution {
     const { guardian } = this.init
-    const { engine, hasWrappers } = this.search()
+    const { engine: installed, hasWrappers } = this.search()
     const { removal } = present(this.parts, 'the start of the containers')
     if (spec.container === undefined)
       return hasWrappers && spec.isIsolated !== true
         ? this.runWrapped(spec, reader)
         : guardian.run(spec, reader)
+    // The setting may name another engine since the container was made.
+    const engine =
+      (spec.isResumed || spec.container.inside
+        ? removal.engineOf(containerNameOf(guardian.owner, spec.container.inside ?? spec.executionId))
+        : undefined) ?? installed
+    if (engine === undefined && spec.isResumed === true) return guardian.run(spec, reader)
     if (engine === undefined) throw new CodedError('container.no_engine')
     const context: ContainerContext = {
       engine,
@@ -179,6 +187,11 @@ export class Containers {
     return { user: `${uid}:${gid}`, env: { HOME: '/tmp', USER: 'populi', LOGNAME: 'populi' } }
   }
 
+  private endedAmong({ executions }: StartedContainers): readonly string[] {
+    const running = new Set<string>([...this.running.keys(), ...this.init.guardian.inheritedExecutions])
+    return executions.filter((id) => !running.has(id))
+  }
+
   private sweepLater(): void {
     if (this.stopped.signal.aborted) return
     this.retry ??= setTimeout(() => {
@@ -190,7 +203,7 @@ export class Containers {
   private async sweep(): Promise<void> {
     const { removal, started } = present(this.parts, 'the start of the containers')
     try {
-      const ended = started.executions.filter((id) => !this.running.has(id as ExecutionId))
+      const ended = this.endedAmong(started)
       const done = await Promise.all([removal.sweep(), ...ended.map((id) => started.end(id))])
       if (!done.every(Boolean)) this.sweepLater()
     } catch (err) {

@@ -33,6 +33,10 @@ export class ContainerCleanup {
     this.init = init
   }
 
+  engineOf(name: string): Engine | undefined {
+    return this.read(name)?.engine
+  }
+
   keep(name: string): void {
     this.kept.add(name)
   }

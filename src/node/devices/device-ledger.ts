@@ -3,8 +3,7 @@
  * share. Placement already ran `chooseGpusForTask` when it chose this node; it runs again here, because another task may have taken a device
  * since.
  *
- * The ledger is kept in memory. After a restart, the driver's process list shows what is still in use, and is correct even where a stored
- * record would not be.
+ * The ledger is kept in memory. After a restart it is rebuilt from the commands that the guardian still has.
  */
 import type { ExecutionId, Reason, Resources } from '../../base/index.ts'
 import { chooseGpusForTask, type Device, deviceObjections } from '../../placement/index.ts'
@@ -34,10 +33,18 @@ export class DeviceLedger {
     const usable = isForSeveral ? devices.filter(({ uuid }) => !uuid.startsWith('MIG-')) : devices
     const fit = chooseGpusForTask(resources, usable)
     if (fit === undefined) return deviceObjections(resources, usable)[0] ?? 'gpu_missing'
-    const { min_vram_mib: reservedMib = 0, share_gpu: isShared = false } = resources
-    const uuids = fit.devices.map(({ uuid }) => uuid)
-    if (uuids.length > 0) this.assignments.set(execution, { execution, uuids, isShared, reservedMib, taskId })
+    this.assign(
+      execution,
+      taskId,
+      resources,
+      fit.devices.map(({ uuid }) => uuid),
+    )
     return undefined
+  }
+
+  assign(execution: ExecutionId, taskId: string, resources: Resources, uuids: readonly string[]): void {
+    const { min_vram_mib: reservedMib = 0, share_gpu: isShared = false } = resources
+    if (uuids.length > 0) this.assignments.set(execution, { execution, uuids, isShared, reservedMib, taskId })
   }
 
   giveBack(execution: ExecutionId): boolean {

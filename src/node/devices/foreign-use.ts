@@ -75,6 +75,10 @@ export class ForeignUse {
     return use?.seenAt === now && now - use.since >= ms
   }
 
+  forget(uuid: string): void {
+    this.users.delete(uuid)
+  }
+
   private useOf(gpu: Gpu, isLeased: boolean): Pick<Use, 'process' | 'isSmall'> | undefined {
     const users = classifyGpuProcesses(gpu, this.rules)
     const [largest] = users

@@ -163,6 +163,17 @@ export class Gpus implements TaskDevices {
     return reason
   }
 
+  uuidsOf(execution: ExecutionId): readonly string[] {
+    return this.ledger.devicesOf(execution)
+  }
+
+  resume(record: OfferRecord, uuids: readonly string[]): void {
+    this.ledger.assign(executionIdOf(record), String(record.taskId), record.resources ?? {}, uuids)
+    // An earlier probe has taken the command for a program of the owner.
+    for (const uuid of uuids) this.foreign.forget(uuid)
+    this.refresh()
+  }
+
   giveBack(execution: ExecutionId): void {
     if (this.ledger.giveBack(execution)) this.refresh()
   }

@@ -122,6 +122,7 @@ export interface MeshNodeInit {
   readonly freePort?: () => Promise<number>
   readonly executor: Executor
   readonly images?: ContainerImages
+  readonly survivors?: WorkerContext['survivors']
   readonly loginPath?: WorkerContext['loginPath']
   /** Absent in a simulation, which enforces no limits. */
   readonly limitBlockers?: readonly LimitBlocker[]
@@ -297,14 +298,16 @@ export class MeshNode {
   }
 
   /** Stops tasks first, while leases can still be released and results sent. */
-  async stop(timeout: Promise<void>): Promise<void> {
+  async stop(timeout: Promise<void>, keepsTasks = false): Promise<void> {
     this.stopping = true
+    // This comes first, because the features that collect a command's results stop next.
+    if (keepsTasks) this.worker.suspend()
     for (const tell of this.hooks.all('onWorkStop').toReversed()) tell()
     this.disks.stop()
     await this.submitter.stop(timeout)
     this.binder.stop()
     this.queue.stop()
-    await Promise.race([this.worker.stop(), timeout])
+    await Promise.race([this.worker.stop(keepsTasks), timeout])
     await Promise.race([this.autopilot.handOver(), timeout])
     this.membership.stop()
     this.requiredConnections.stop()

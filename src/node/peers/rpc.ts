@@ -57,6 +57,8 @@ export class Rpc {
   private readonly pending = new Map<number, Pending>()
   private readonly serving = new Map<PeerId, number>()
   private nextId = 1
+  /** Requests of other nodes wait for this promise. */
+  gate: Promise<void> | undefined
   /** The name of a machine in errors. */
   nameOf: (peer: PeerId) => string = String
   /** Writes the audit log entry of a request that declares `audit`. */
@@ -192,6 +194,7 @@ export class Rpc {
       throw new CodedError('net.queue_full', { peer: this.nameOf(this.transport.self) })
     this.serving.set(from, serving + 1)
     try {
+      if (this.gate !== undefined && from !== this.transport.self) await this.gate
       return await handler.answer(from, body)
     } finally {
       const left = (this.serving.get(from) ?? 1) - 1

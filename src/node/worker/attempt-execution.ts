@@ -1,6 +1,6 @@
 /** The single execution that an attempt can have, from the last check before the start to the outcome. */
 
-import { CodedError, type Logger, present, toCodedError } from '../../base/index.ts'
+import { bootMs, CodedError, type Logger, present, toCodedError } from '../../base/index.ts'
 import { expandNamedPath, pathVariable } from '../../base/values/index.ts'
 import type {
   Execution,
@@ -8,15 +8,19 @@ import type {
   ExecutionEnd,
   ExecutionSpec,
   OutputReader,
+  SurvivalTerms,
+  Survivor,
 } from '../../exec/index.ts'
 import type { ImagePullProgress } from '../../task/index.ts'
 import {
   type Command,
   commandOf,
+  encodeReattachState,
   functionOf,
   isGroupRankWork,
   type OfferRecord,
   type Outcome,
+  type ReattachState,
   type StopCause,
   secretsIn,
   timeoutMsOf,
@@ -25,7 +29,6 @@ import type { StopTimer } from '../transport/ports.ts'
 import type { AttemptFiles } from './attempt-files.ts'
 import type { AttemptInput } from './attempt-input.ts'
 import type { AttemptLeases } from './attempt-leases.ts'
-import type { AttemptOutput } from './attempt-output.ts'
 import type { AttemptWatch } from './attempt-watch.ts'
 import {
   commandSpec,
@@ -37,6 +40,7 @@ import {
   outcomeOf,
 } from './execution-spec.ts'
 import type { GroupSeat } from './group-seat.ts'
+import type { ReplayedOutput } from './replayed-output.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { type PrestartHook, renumberRocmDevices } from './worker-context.ts'
 
@@ -47,7 +51,10 @@ const EXIT_NOT_FOUND = 127
 interface AttemptExecutionInit {
   readonly context: WorkerContext
   readonly logger: Logger
-  readonly output: AttemptOutput
+  readonly output: Pick<ReplayedOutput, 'totalBytes' | 'take' | 'notify'> & {
+    readonly longestSecretBytes?: number
+  }
+  readonly isDetached: boolean
   /** `undefined` for a command that reads from `/dev/null`. */
   readonly input: AttemptInput | undefined
   /** `undefined`: the task runs on the node that it was submitted to, without a lease, until that node ends it. */
@@ -79,6 +86,7 @@ export class AttemptExecution {
   private lastErrorByte: number | undefined
   private cancelTimeout: StopTimer | undefined
   private readonly files: AttemptFiles | undefined
+  private isSuspended = false
 
   constructor(init: AttemptExecutionInit) {
     this.init = init
@@ -179,6 +187,54 @@ export class AttemptExecution {
     if (this.seat !== undefined) this.init.context.groups?.leave(this.seat, isCompleted)
   }
 
+  /** Takes over a command that has outlived the last node. */
+  resume(
+    record: OfferRecord,
+    { deadline, endedAt }: Survivor,
+    { startedAt, copy, notices }: ReattachState,
+  ): void {
+    const { context, input, output, leases, stop } = this.init
+    const work = present(record.work, 'the work of a survivor')
+    const command = present(commandOf(work), 'a command')
+    if (copy !== undefined) context.files().resume?.(record, copy)
+    if (isGroupRankWork(work)) {
+      this.seat = present(context.groups, 'the groups of a worker').take(record, stop)
+      this.seat.variables = {}
+    }
+    const around =
+      command.inside === undefined ? undefined : context.taskAround(command.inside, record.submitter)
+    try {
+      this.prestart(record, around ?? record)
+    } catch (err) {
+      this.init.logger.warn({ err }, 'a feature could not take over a running task')
+    }
+    if (output.totalBytes === 0) this.notices = notices
+    const spec = {
+      ...commandSpec(record, command, deadline, {}, input),
+      container: containerSpec(record, around, undefined, {}),
+      isResumed: true,
+    }
+    const execution = context.executor.run(spec, (stream, chunk) => this.passOn(stream, chunk))
+    const ranMs = (endedAt ?? context.clock.now()) - startedAt
+    this.follow(execution, record, ranMs)
+    this.cleanUpAfterEnd()
+    execution.extend(leases?.deadline ?? deadline)
+    if (record.stopCause !== undefined) this.end(record.stopCause)
+    else if (ranMs >= (timeoutMsOf(work) ?? Number.POSITIVE_INFINITY)) stop('timeout')
+    else if (startedAt + ranMs >= (record.deadlineAt ?? Number.POSITIVE_INFINITY)) stop('deadline')
+    else if (command.inside !== undefined && around === undefined) stop('task-ended')
+  }
+
+  /** Leaves the command to the next node. @returns false if it would not survive. */
+  suspend(): boolean {
+    this.isSuspended =
+      this.execution !== undefined && this.init.context.survivors?.detach(this.execution.executionId) === true
+    if (!this.isSuspended) return false
+    this.cancelTimeout?.()
+    this.seat?.close()
+    return true
+  }
+
   private launch(record: OfferRecord): void {
     try {
       this.follow(this.start(record), record)
@@ -186,6 +242,10 @@ export class AttemptExecution {
       if (!(thrown instanceof CodedError)) throw thrown
       this.failedToStart(thrown)
     }
+    this.cleanUpAfterEnd()
+  }
+
+  private cleanUpAfterEnd(): void {
     void Promise.resolve(this.execution?.ended).then(() => {
       for (const { cleanUp } of this.prepared.splice(0)) cleanUp?.()
     })
@@ -221,7 +281,7 @@ export class AttemptExecution {
     if (warnable.hasSecrets && lastErrorByte !== undefined) return
     const start = (lastErrorByte ?? LINE_FEED) === LINE_FEED ? '' : '\n'
     const bytes = new TextEncoder().encode(`${start}${line}\n`)
-    this.warning = this.started.then(() => output.take('stderr', bytes)).catch(() => undefined)
+    this.warning = this.started.then(() => output.notify(bytes)).catch(() => undefined)
     this.started = this.warning
   }
 
@@ -250,7 +310,38 @@ export class AttemptExecution {
     const spec = this.specOf(record, around, asked)
     const meant = expandNamedPaths(asked, (around ?? record).resources?.paths, context.config.paths)
     this.notices = formatEnvOverrideNotices(meant.env, spec.env)
-    return context.executor.run(context.confine?.(record, spec) ?? spec, reader)
+    const survival = this.survivalTerms(record, timeoutMsOf(work))
+    return context.executor.run(
+      { ...(context.confine?.(record, spec) ?? spec), ...(survival && { survival }) },
+      reader,
+    )
+  }
+
+  private survivalTerms(
+    record: OfferRecord,
+    timeoutMs = Number.POSITIVE_INFINITY,
+  ): SurvivalTerms | undefined {
+    const { context, output, isDetached } = this.init
+    if (!isDetached || context.survivors === undefined) return undefined
+    const startedAt = context.clock.now()
+    const endAt = Math.min(startedAt + timeoutMs, record.deadlineAt ?? Number.POSITIVE_INFINITY)
+    const state = encodeReattachState({
+      record,
+      startedAt,
+      gpus: context.devices.uuidsOf?.(executionIdOf(record)) ?? [],
+      copy: this.files && context.files().copyOf?.(record),
+      notices: (this.files?.notices ?? '') + this.notices,
+    })
+    return {
+      state,
+      endAt: Number.isFinite(endAt) ? bootMs(endAt) : undefined,
+      overlapBytes: output.longestSecretBytes ?? 0,
+    }
+  }
+
+  private prestart(record: OfferRecord, { resources = {} }: OfferRecord): void {
+    const task = { execution: executionIdOf(record), submitter: record.submitter, resources }
+    for (const prestart of this.init.context.prestartHooks?.() ?? []) this.prepared.push(prestart(task))
   }
 
   private specOf(record: OfferRecord, around: OfferRecord | undefined, asked: Command): ExecutionSpec {
@@ -265,12 +356,7 @@ export class AttemptExecution {
       owner.resources?.paths,
       context.config.paths,
     )
-    const task = {
-      execution: executionIdOf(record),
-      submitter: record.submitter,
-      resources: owner.resources ?? {},
-    }
-    for (const prestart of context.prestartHooks?.() ?? []) this.prepared.push(prestart(task))
+    this.prestart(record, owner)
     const devices = this.devicesOf(owner, command.env)
     const given = Object.assign({}, ...this.prepared.map((one) => one.env), devices)
     const own = [...context.files().foldersOf(owner), ...this.prepared.flatMap(({ folders = [] }) => folders)]
@@ -310,7 +396,7 @@ export class AttemptExecution {
     return around
   }
 
-  private follow(execution: Execution, { work, resources }: OfferRecord): void {
+  private follow(execution: Execution, { work, resources }: OfferRecord, ranMs = 0): void {
     this.execution = execution
     const notices = (this.files?.notices ?? '') + this.notices
     this.started = execution.started.then(
@@ -329,12 +415,14 @@ export class AttemptExecution {
     })
     const timeoutMs = work && timeoutMsOf(work)
     if (timeoutMs === undefined) return
-    this.cancelTimeout = this.init.context.scheduler.after(timeoutMs, () => this.init.stop('timeout'))
+    this.cancelTimeout = this.init.context.scheduler.after(Math.max(0, timeoutMs - ranMs), () =>
+      this.init.stop('timeout'),
+    )
   }
 
   private async startWith(notices: string, pid: number): Promise<void> {
     await this.init.onStarted(pid)
-    await this.init.output.take('stderr', new TextEncoder().encode(notices))
+    await this.init.output.notify(new TextEncoder().encode(notices))
   }
 
   private notStarted(cause: Outcome['cause'], error: string, errorCode?: string): void {
@@ -356,6 +444,7 @@ export class AttemptExecution {
   }
 
   private onEnded(end: ExecutionEnd, resources: OfferRecord['resources']): void {
+    if (this.isSuspended) return
     this.cancelTimeout?.()
     const { logger, output, leases, watch } = this.init
     const { cause, exitCode, quiet } = end

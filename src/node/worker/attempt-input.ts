@@ -2,8 +2,9 @@
  * The standard input of one attempt on its way from the submitter to the command. The submitter keeps everything that the command has not read, and
  * repeats it after a reconnect, so pieces can arrive twice.
  */
+
 import { LIMITS } from '../../base/index.ts'
-import type { CommandInputSink, InputSource, WindowSize } from '../../exec/index.ts'
+import type { CommandInputSink, InputSource, Survivor, WindowSize } from '../../exec/index.ts'
 import type { TaskMessage } from '../../task/index.ts'
 
 type Piece = Pick<Extract<TaskMessage, { type: 'remote_task_input' }>, 'offset' | 'chunk' | 'end'>
@@ -20,6 +21,12 @@ export class AttemptInput implements InputSource {
   /** @param tell reports to the submitter how many bytes the command has read. */
   constructor(tell: (bytes: number) => void) {
     this.tell = tell
+  }
+
+  resume({ takenBytes, readBytes, isEnded }: Survivor['input']): void {
+    this.takenBytes = takenBytes
+    this.readBytes = readBytes
+    this.isEnded = isEnded
   }
 
   opened(command: CommandInputSink): void {

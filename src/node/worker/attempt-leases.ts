@@ -87,6 +87,20 @@ export class AttemptLeases {
     return now >= this.staleAt
   }
 
+  /** Continues the lease of an earlier node. It ends at the guardian's deadline unless the renewal, which is due at once, succeeds. */
+  resume({ killAt }: ExecutionDeadline, ttlMs: number): void {
+    const { leaseId, now, driftRatio, stopBudget } = this.init
+    if (leaseId === undefined) return
+    this.wasRenewed = true
+    if (this.isBound) this.overdue = { ttlMs, tryAt: now() }
+    else
+      this.authority = this.held(
+        bootMs(killAt - planLease(bootMs(0), ttlMs, driftRatio, stopBudget).killAt),
+        ttlMs,
+        now(),
+      )
+  }
+
   bind(): void {
     this.isBound = true
     this.tellDeadline()

@@ -7,6 +7,10 @@ import type { OutputPiece } from '../../task/index.ts'
 export interface AttemptOutput {
   /** All bytes that the command has printed, including dropped ones. The submitter sees a gap in the offsets. */
   readonly totalBytes: number
+  /** The output before this offset outlasts a crash of this node. */
+  readonly storedBytes: number
+  /** Continues the output of an earlier node, which had stored at least this many bytes. */
+  resumeAt(storedBytes: number): Promise<void>
   /** Takes a piece of output; resolves when the command may continue. */
   take(stream: OutputPiece['stream'], chunk: Uint8Array): Promise<void>
   /** The submitter has received this many bytes in total. */

@@ -3,7 +3,7 @@
 import { LIMITS } from '../../base/index.ts'
 import type { Outcome, OutputPiece } from '../../task/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import type { AttemptOutput } from './attempt-output.ts'
+import type { ReplayedOutput } from './replayed-output.ts'
 import { maskedText, SecretMask, type SecretPattern } from './secret-mask.ts'
 
 type Stream = OutputPiece['stream']
@@ -11,8 +11,8 @@ type Stream = OutputPiece['stream']
 const STREAMS = ['stdout', 'stderr'] as const
 const LINE_FEED = 0x0a
 
-export class MaskedOutput implements AttemptOutput {
-  private readonly output: AttemptOutput
+export class MaskedOutput {
+  private readonly output: ReplayedOutput
   private readonly patterns: readonly SecretPattern[]
   private readonly scheduler: Pick<Scheduler, 'after'>
   private readonly masks: Readonly<Record<Stream, SecretMask>>
@@ -22,7 +22,7 @@ export class MaskedOutput implements AttemptOutput {
   private isLineOpen = false
 
   constructor(
-    output: AttemptOutput,
+    output: ReplayedOutput,
     patterns: readonly SecretPattern[],
     scheduler: Pick<Scheduler, 'after'>,
   ) {
@@ -36,10 +36,20 @@ export class MaskedOutput implements AttemptOutput {
     return this.output.totalBytes
   }
 
+  get longestSecretBytes(): number {
+    return Math.max(...this.patterns.map(({ bytes }) => bytes.length))
+  }
+
+  notify(line: Uint8Array): Promise<void> {
+    return this.output.notify(Buffer.from(maskedText(this.patterns, Buffer.from(line).toString())))
+  }
+
   async take(stream: Stream, chunk: Uint8Array): Promise<void> {
     const mask = this.masks[stream]
     this.timers.get(stream)?.()
-    await this.pass(stream, mask.take(chunk))
+    const passed = mask.take(chunk)
+    for (const name of mask.found) this.output.masked.add(name)
+    await this.pass(stream, passed)
     // Start the idle timer only here, because a command that is blocked by a slow reader is not idle.
     this.timers.get(stream)?.()
     if (!mask.holdsLittle) return
@@ -53,7 +63,7 @@ export class MaskedOutput implements AttemptOutput {
    */
   async end(outcome: Outcome, lineEnd: string): Promise<Outcome> {
     for (const stop of this.timers.values()) stop()
-    const names = [...new Set(STREAMS.flatMap((stream) => [...this.masks[stream].found]))].sort()
+    const names = [...this.output.masked].sort()
     try {
       for (const stream of STREAMS) await this.pass(stream, this.masks[stream].release())
       const notice = `${this.isLineOpen ? lineEnd : ''}populi: the output has asterisks in place of the value of ${names.join(', ')}${lineEnd}`
@@ -78,25 +88,5 @@ export class MaskedOutput implements AttemptOutput {
     const passed = this.last.then(() => this.output.take(stream, chunk))
     this.last = passed.catch(() => undefined)
     return passed
-  }
-
-  acknowledge(bytes: number): void {
-    this.output.acknowledge(bytes)
-  }
-
-  repeat(): void {
-    this.output.repeat()
-  }
-
-  whenSent(done: () => void): void {
-    this.output.whenSent(done)
-  }
-
-  close(): void {
-    this.output.close()
-  }
-
-  giveUp(): void {
-    this.output.giveUp()
   }
 }

@@ -9,6 +9,7 @@ type ValueNow = () => Uint8Array | undefined
  */
 export class OfferJournal {
   private readonly store: JournalStore
+  private readonly waiters: (() => void)[] = []
   private readonly buffered = new Map<string, ValueNow>()
 
   constructor(store: JournalStore) {
@@ -18,7 +19,7 @@ export class OfferJournal {
   /** Durable when it resolves. @throws CodedError `store.write_failed` */
   write(key: string, value: Uint8Array): Promise<void> {
     this.buffered.delete(key)
-    return this.store.write([{ key, value }, ...this.takeBuffered()])
+    return this.callWaiters(this.store.write([{ key, value }, ...this.takeBuffered()]))
   }
 
   track(key: string, value: ValueNow): void {
@@ -27,7 +28,17 @@ export class OfferJournal {
 
   /** Writes all buffered changes. @throws CodedError `store.write_failed` */
   async flush(): Promise<void> {
-    if (this.buffered.size > 0) await this.store.write(this.takeBuffered())
+    if (this.buffered.size > 0) await this.callWaiters(this.store.write(this.takeBuffered()))
+  }
+
+  /** Calls `done` when the buffered changes are durable. */
+  whenWritten(done: () => void): void {
+    this.waiters.push(done)
+  }
+
+  private callWaiters(written: Promise<void>): Promise<void> {
+    for (const done of this.waiters.splice(0)) written.then(done, () => undefined)
+    return written
   }
 
   private takeBuffered(): { readonly key: string; readonly value: Uint8Array | undefined }[] {

@@ -24,6 +24,8 @@ interface OutputSpoolInit {
 }
 
 export class OutputSpool implements AttemptOutput {
+  /** Settles when all output that was taken is on disk. */
+  lastWrite: Promise<void> | undefined
   private readonly init: OutputSpoolInit
   private readonly window: SendWindow
   private log: OutputLog | undefined
@@ -57,11 +59,23 @@ export class OutputSpool implements AttemptOutput {
     return this.init.isOnDisk || this.opening !== undefined
   }
 
+  get storedBytes(): number {
+    return this.log?.end ?? 0
+  }
+
+  /** The log ends earlier if a full disk has dropped output. */
+  async resumeAt(storedBytes: number): Promise<void> {
+    const log = await this.opened()
+    if (log.end < storedBytes) await log.skip(storedBytes - log.end)
+    this.printedBytes = log.end
+  }
+
   async take(stream: OutputPiece['stream'], chunk: Uint8Array): Promise<void> {
     const log = await this.opened()
     this.printedBytes += chunk.length
     this.unwrittenBytes += chunk.length
     const written = this.write(log, stream, chunk)
+    this.lastWrite = written
     if (this.unwrittenBytes > LIMITS.outputWindowBytesMin) await written
   }
 
@@ -71,7 +85,7 @@ export class OutputSpool implements AttemptOutput {
     if (log === undefined) return
     this.acknowledgedBytes = Math.max(this.acknowledgedBytes, Math.min(bytes, log.end))
     this.window.received(this.acknowledgedBytes)
-    if (this.acknowledgedBytes > this.sentBytes) this.resumeAt(this.acknowledgedBytes)
+    if (this.acknowledgedBytes > this.sentBytes) this.sendNextAt(this.acknowledgedBytes)
     if (this.acknowledgedBytes - this.trimmedBytes >= LIMITS.outputWindowBytesMin) {
       this.trimmedBytes = this.acknowledgedBytes
       log.trim(this.acknowledgedBytes).catch(this.init.onProblem)
@@ -82,7 +96,7 @@ export class OutputSpool implements AttemptOutput {
   repeat(): void {
     this.window.startOver()
     this.done = undefined
-    this.resumeAt(this.acknowledgedBytes)
+    this.sendNextAt(this.acknowledgedBytes)
     void this.pump()
   }
 
@@ -127,7 +141,7 @@ export class OutputSpool implements AttemptOutput {
     return this.opening
   }
 
-  private resumeAt(offset: number): void {
+  private sendNextAt(offset: number): void {
     this.epoch++
     this.sentBytes = offset
     this.emptyBytes = offset

@@ -26,6 +26,16 @@ export class OutputWindow implements AttemptOutput {
     return this.takenBytes
   }
 
+  get storedBytes(): number {
+    return this.acknowledgedBytes
+  }
+
+  /** The submitter drops the bytes that it gets a second time. */
+  async resumeAt(storedBytes: number): Promise<void> {
+    this.takenBytes = storedBytes
+    this.acknowledgedBytes = storedBytes
+  }
+
   async take(stream: OutputPiece['stream'], chunk: Uint8Array): Promise<void> {
     while (!this.isClosed && !this.hasSpace(chunk.length)) {
       await new Promise<void>((resolve) => this.waiters.push(resolve))

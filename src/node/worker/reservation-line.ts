@@ -97,6 +97,13 @@ export class ReservationQueue {
     return { ready, heldBack, free }
   }
 
+  /** Holds the resources of a command that already runs, whether or not they fit. */
+  hold(request: Request): ReservationTicket {
+    const ticket = { ...request, turn: 0 }
+    this.holders.add(ticket)
+    return ticket
+  }
+
   private heldBefore(turn: number): ResourceAmount {
     let sum = NO_AMOUNT
     for (const holder of this.holders) if (holder.turn < turn) sum = addAmounts(sum, holder.need)

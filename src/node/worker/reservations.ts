@@ -144,6 +144,14 @@ export class Reservations {
     this.advance()
   }
 
+  /** Restores the reservation of a command that has outlived the last node. */
+  resume(record: OfferRecord): void {
+    const { submitter, taskId, priority = LIMITS.taskPriorityDefault } = record
+    const need = reservationOf(record.resources)
+    if (need !== undefined)
+      this.tickets.set(executionIdOf(record), this.line.hold({ submitter, taskId, need, priority }))
+  }
+
   stop(): void {
     for (const end of [...this.offers.values()]) end()
     for (const submitter of [...this.claimants.keys()]) this.dropClaims(submitter)

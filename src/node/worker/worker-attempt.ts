@@ -14,7 +14,7 @@ import {
   toCodedError,
   unreachable,
 } from '../../base/index.ts'
-import type { WindowSize } from '../../exec/index.ts'
+import type { Survivor, WindowSize } from '../../exec/index.ts'
 import {
   type AttemptFields,
   attemptFields,
@@ -25,6 +25,7 @@ import {
   hasTerminal,
   type OfferedTask,
   type OutputLog,
+  type ReattachState,
   type StopCause,
   secretsToMask,
   type TaskMessage,
@@ -43,6 +44,7 @@ import { executionIdOf } from './execution-spec.ts'
 import { MaskedOutput } from './masked-output.ts'
 import { OutputSpool } from './output-spool.ts'
 import { OutputWindow } from './output-window.ts'
+import { ReplayedOutput } from './replayed-output.ts'
 import { buildSecretPatterns } from './secret-mask.ts'
 import type { WorkerContext } from './worker-context.ts'
 
@@ -72,6 +74,10 @@ export class WorkerAttempt {
   private readonly masked: MaskedOutput | undefined
   private readonly execution: AttemptExecution
   private chain: Promise<void> = Promise.resolve()
+  private readonly replayed: ReplayedOutput
+  /** When the command started and ended, if that was before this node started. */
+  private earlier: { readonly startedAt?: BootMs; readonly endedAt?: BootMs | undefined } = {}
+  private isSuspended = false
   private keptUntil = NEVER_DUE
   /** The start message, while it waits to be sent. */
   private pendingStart: TaskMessage | undefined
@@ -94,8 +100,11 @@ export class WorkerAttempt {
     const isKept = this.isDetached && !this.hasTerminal
     this.spool = isKept || hasSpool ? this.createSpool(hasSpool) : undefined
     const output = this.spool ?? new OutputWindow(this.sendOutput, context.clock)
-    this.masked = this.createMask(output)
-    this.output = this.masked ?? output
+    this.output = output
+    this.replayed = new ReplayedOutput(output, (progress) => {
+      if (this.isDetached) context.survivors?.reportOutput(executionIdOf(record), progress)
+    })
+    this.masked = this.createMask(this.replayed)
     const hasInput = record.work !== undefined && commandOf(record.work)?.input === true
     this.input = hasInput ? new AttemptInput((bytes) => this.sendReadCount(bytes)) : undefined
     this.execution = this.createExecution()
@@ -139,6 +148,26 @@ export class WorkerAttempt {
     const isKept = this.spool?.isUsed === true && this.task.record.state !== 'finished'
     const end = this.task.record.outcome?.outputBytes ?? this.output.totalBytes
     return isKept ? await this.spool.opened() : { begin: end, end, read: async () => [] }
+  }
+
+  /** Takes over the attempt's command, which has outlived the last node. */
+  async resume(survivor: Survivor, state: ReattachState): Promise<void> {
+    this.earlier = { startedAt: state.startedAt, endedAt: survivor.endedAt }
+    // Events wait in the chain, because a stop needs the execution.
+    this.chain = this.chain.then(async () => {
+      await this.replayed.resume(survivor.output)
+      this.input?.resume(survivor.input)
+      this.leases?.resume(survivor.deadline, this.ttlMs)
+      this.execution.resume(this.task.record, survivor, state)
+    })
+    await this.chain
+  }
+
+  /** Leaves the command to the next node, and handles no more events. @returns false if the command would not survive. */
+  suspend(): boolean {
+    this.isSuspended = this.execution.suspend()
+    if (this.isSuspended) this.spool?.giveUp()
+    return this.isSuspended
   }
 
   acknowledgeOutput(bytes: number): void {
@@ -234,10 +263,14 @@ export class WorkerAttempt {
   }
 
   private async process(given: WorkerEvent): Promise<void> {
+    if (this.isSuspended) return
     const event =
       given.type === 'ended' && this.masked !== undefined
         ? { ...given, outcome: await this.masked.end(given.outcome, this.hasTerminal ? '\r\n' : '\n') }
         : given
+    // The guardian forgets the output once the end is in the journal.
+    if (event.type === 'ended' && this.spool?.lastWrite !== undefined)
+      await this.spool.lastWrite.catch(() => undefined)
     const effects = this.task.handle(event, this.context.clock.wall())
     if (this.task.record.state === 'ended') this.context.ended(this)
     if (this.ended && !this.task.keepsLease) this.leases?.end()
@@ -245,6 +278,9 @@ export class WorkerAttempt {
       if (effect.type === 'journal') await this.context.journal.write(this.key, this.encoded())
       else this.carryOut(effect)
     }
+    const { journal, survivors } = this.context
+    if (event.type === 'ended' && this.isDetached && survivors !== undefined)
+      journal.whenWritten(() => survivors.release(executionIdOf(this.task.record)))
   }
 
   private carryOut(effect: Exclude<WorkerEffect, { type: 'journal' }>): void {
@@ -406,11 +442,13 @@ export class WorkerAttempt {
   }
 
   private createExecution(): AttemptExecution {
-    const { context, logger, output, input, leases, watch } = this
+    const { context, logger, input, leases, watch, isDetached } = this
+    const since = (at: BootMs | undefined): number | undefined => at && context.clock.now() - at
     return new AttemptExecution({
       context,
       logger,
-      output,
+      isDetached,
+      output: this.masked ?? this.replayed,
       input,
       leases,
       watch,
@@ -418,11 +456,11 @@ export class WorkerAttempt {
         this.send({ type: 'remote_task_files', ...this.names(), ...going }),
       ),
       onPull: (pull) => this.send({ type: 'remote_task_files', ...this.names(), ...NO_FILE_PROGRESS, pull }),
-      onStarted: (pid) => this.handle({ type: 'started', pid }),
+      onStarted: (pid) => this.handle({ type: 'started', pid, agoMs: since(this.earlier.startedAt) }),
       onEnded: (outcome) => {
         // Close the output only here: an interrupt leaves it open, so that nothing is dropped while the command saves its work.
         if (this.task.isSaving) this.output.close()
-        void this.handle({ type: 'ended', outcome })
+        void this.handle({ type: 'ended', outcome, agoMs: since(this.earlier.endedAt) })
       },
       stop: (cause) => void this.stop(cause),
     })
@@ -430,12 +468,14 @@ export class WorkerAttempt {
 
   /** Whether the submitter may go offline, so that nothing may block on it. */
   private get isDetached(): boolean {
-    const { attachedTtlMs } = this.task.record
-    return attachedTtlMs === undefined && this.task.submitter !== this.context.transport.self
+    const { attachedTtlMs, isDetachedAtHome = false } = this.task.record
+    return this.task.submitter === this.context.transport.self
+      ? isDetachedAtHome
+      : attachedTtlMs === undefined
   }
 
   /** A command that runs inside another task also has the enclosing task's secrets. */
-  private createMask(output: AttemptOutput): MaskedOutput | undefined {
+  private createMask(output: ReplayedOutput): MaskedOutput | undefined {
     const { work, submitter } = this.task.record
     const inside = work && commandOf(work)?.inside
     const around = inside === undefined ? undefined : this.context.taskAround(inside, submitter)

@@ -16,6 +16,7 @@ import type {
   FunctionSpec,
   LoginPath,
   OutputReader,
+  Survivors,
 } from '../../exec/index.ts'
 import type { AdminState } from '../../membership/index.ts'
 import type {
@@ -25,6 +26,7 @@ import type {
   OfferRecord,
   Outcome,
   OutputLogs,
+  ReattachState,
 } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { NodeConfig } from '../config/index.ts'
@@ -66,6 +68,9 @@ export interface TaskDevices {
   take(record: OfferRecord): Reason | undefined
   /** Releases the attempt's devices, which become free or are withheld from other tasks. */
   giveBack(execution: ExecutionId): void
+  uuidsOf?(execution: ExecutionId): readonly string[]
+  /** Assigns the devices that the attempt had before this node restarted. */
+  resume?(record: OfferRecord, uuids: readonly string[]): void
   /** Variables that restrict the command to its own devices. @param asked the variables that the command would otherwise get. */
   environmentOf(
     execution: ExecutionId,
@@ -112,9 +117,12 @@ export interface TaskFiles {
   ): Promise<Outcome['files']>
   /** Called instead of `collect` when the command's result files are not wanted. */
   leave(record: OfferRecord): Promise<void>
+  copyOf?(record: OfferRecord): ReattachState['copy']
+  /** Called instead of `bring` for a command that has outlived the last node. */
+  resume?(record: OfferRecord, copy: NonNullable<ReattachState['copy']>): void
 }
 
-/** Runs on the worker just before a command starts. @throws CodedError, which fails the attempt */
+/** Runs on the worker just before a command starts, and again when a restarted node takes it over. @throws CodedError, which fails the attempt */
 export type PrestartHook = (task: {
   readonly execution: ExecutionId
   readonly submitter: PeerId
@@ -140,6 +148,8 @@ export const NO_FILES: TaskFiles = {
 /** The parts of the node that all attempts share. */
 export interface WorkerContext {
   readonly executor: Executor
+  /** Without it, every command ends with the node. */
+  readonly survivors?: Survivors | undefined
   /** Absent in a simulation. */
   readonly images?: ContainerImages | undefined
   /** Absent in a simulation, and when the owner has set `PATH`. */

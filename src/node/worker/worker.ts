@@ -2,6 +2,7 @@
  * The worker's side of all attempts that were offered to this node. It accepts or refuses offers, keeps the journal,
  * and tells each attempt about messages, connections, revoked leases and time.
  */
+
 import {
   CodedError,
   type ExecutionId,
@@ -39,6 +40,7 @@ import { executionIdOf } from './execution-spec.ts'
 import { FinishedOffers } from './finished-offers.ts'
 import { OfferJournal } from './offer-journal.ts'
 import type { Reservations } from './reservations.ts'
+import { findSurvivingAttempts } from './surviving-attempts.ts'
 import { type AttemptContext, WorkerAttempt } from './worker-attempt.ts'
 import type { TaskFiles } from './worker-context.ts'
 
@@ -125,8 +127,8 @@ export class Worker {
   }
 
   /**
-   * Resumes from the journal: ended attempts are relayed in the order in which they ended, and all others are reported at once.
-   * @param leftovers executions whose end the guardian did not observe. All other executions are proven to have terminated.
+   * Resumes from the journal: surviving commands are taken over, ended attempts are relayed in the order of their ends, and the rest are reported as lost.
+   * @param leftovers executions whose end the guardian did not observe. All others have survived, or are proven to have terminated.
    */
   async start(leftovers: readonly Leftover[]): Promise<void> {
     this.unterminated = leftovers.filter(({ quiet }) => !quiet)
@@ -141,11 +143,24 @@ export class Worker {
     })
     this.restoreFinished(records)
     for (const key of unreadable) this.finished.add(key, { at: clock.wall(), mayBeLeft: true })
-    const open = records.filter(({ state }) => state !== 'finished')
+    const { surviving, others, ...found } = findSurvivingAttempts(records, this.init.survivors, logger)
+    this.unterminated = [
+      ...this.unterminated,
+      ...found.unreadable.map(({ executionId }) => ({ executionId, quiet: false, processes: [] })),
+    ]
+    const open = others.filter(({ state }) => state !== 'finished')
     open.sort((a, b) => (a.endNumber ?? Number.MAX_SAFE_INTEGER) - (b.endNumber ?? Number.MAX_SAFE_INTEGER))
     this.lastEndNumber = Math.max(0, ...records.map(({ endNumber = 0 }) => endNumber))
     const spools = new Set(await this.init.outputs.keys())
     const attempts = open.map((record) => this.adopt(record, spools.delete(executionIdOf(record))))
+    for (const { record, survivor, state } of surviving) {
+      this.init.devices.resume?.(record, state.gpus)
+      this.init.reservations.resume(record)
+      const attempt = this.adopt(record, spools.delete(survivor.executionId))
+      await attempt.resume(survivor, state)
+      if (attempt.isSubmitterConnected()) attempt.submitterBack()
+    }
+    if (surviving.length > 0 && !this.init.remote.lends) this.lendingEnded()
     // If an attempt cannot be read, one of these logs may be its output, so none is removed.
     if (unreadable.length === 0) for (const orphan of spools) await this.init.outputs.remove(orphan)
     for (const attempt of attempts) {
@@ -219,11 +234,17 @@ export class Worker {
       if (executionIdOf(attempt.task.record) === execution) void attempt.stop('gpu-yielded')
   }
 
-  /** Ends all executions and reports their results, because the node is stopping. */
-  async stop(): Promise<void> {
+  /** Leaves the detached commands to the next node. */
+  suspend(): void {
+    for (const attempt of this.attemptTable.live) attempt.suspend()
+  }
+
+  /** Ends all executions and reports their results, because the node is stopping. @param keepsTasks leaves detached commands to the next node. */
+  async stop(keepsTasks = false): Promise<void> {
     this.stage = 'stopping'
     this.init.reservations.stop()
-    await Promise.all([...this.attemptTable.live].map((attempt) => attempt.shutDown()))
+    const ending = [...this.attemptTable.live].filter((attempt) => !(keepsTasks && attempt.suspend()))
+    await Promise.all(ending.map((attempt) => attempt.shutDown()))
     this.stage = 'stopped'
     this.cancelTick?.()
     this.cancelTick = undefined
@@ -242,6 +263,8 @@ export class Worker {
     return {
       bring: (...all) => files.bring(...all),
       inFolder: (...all) => files.inFolder(...all),
+      copyOf: (...all) => files.copyOf?.(...all),
+      resume: (...all) => files.resume?.(...all),
       foldersOf: (...all) => files.foldersOf(...all),
       collect: (record, ...rest) => endInner(record).then(() => files.collect(record, ...rest)),
       leave: (record) => endInner(record).then(() => files.leave(record)),

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
 import { MaskedOutput } from '../../../src/node/worker/masked-output.ts'
 import { OutputWindow } from '../../../src/node/worker/output-window.ts'
+import { ReplayedOutput } from '../../../src/node/worker/replayed-output.ts'
 import { buildSecretPatterns, SecretMask } from '../../../src/node/worker/secret-mask.ts'
 import type { Outcome } from '../../../src/task/index.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
@@ -17,7 +18,11 @@ function masking(secrets: Record<string, string> = { HF_TOKEN: TOKEN }) {
   const window = new OutputWindow(({ stream, chunk }) => {
     seen[stream] += Buffer.from(chunk).toString()
   }, time)
-  const output = new MaskedOutput(window, buildSecretPatterns(Object.entries(secrets)), time)
+  const output = new MaskedOutput(
+    new ReplayedOutput(window, () => undefined),
+    buildSecretPatterns(Object.entries(secrets)),
+    time,
+  )
   const print = (text: string, stream: keyof typeof seen = 'stdout') => output.take(stream, Buffer.from(text))
   return { time, seen, output, print }
 }

@@ -3,7 +3,7 @@
  * is kept until its command has ended and everything is delivered. Its name is all that a restarted node needs to resume.
  */
 
-import { constants, lstatSync, mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
+import { constants, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
 import { lstat, opendir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
@@ -55,7 +55,7 @@ export class Outbox {
     this.init = init
   }
 
-  /** Resumes delivery from folders left by the previous node process. Their commands ended with that process. */
+  /** Resumes delivery from folders left by the previous node process. Those of surviving commands are open again by now. */
   async start(): Promise<void> {
     for (const name of await readdir(this.init.folder).catch(() => [])) {
       const [execution, submitter] = name.split('.') as [ExecutionId, PeerId?]
@@ -91,6 +91,8 @@ export class Outbox {
   }
 
   private takeSpare(path: string): boolean {
+    // A command that has outlived the last node has its folder, and a container has mounted it.
+    if (!this.spares.includes(path) && existsSync(path)) return true
     // A task without a lease restarts under the same execution id, so `path` itself may be a spare. Take that spare, or the next poll deletes it.
     const [spare] = this.spares.splice(Math.max(0, this.spares.indexOf(path)), 1)
     try {

@@ -52,6 +52,13 @@ export class SharedCopies {
     }
   }
 
+  resume(record: OfferRecord, copy: FilledWorkspace): void {
+    const shared = record.work && filesOf(record.work)?.shared
+    if (shared === undefined) return
+    const [array, execution] = [`${record.submitter} ${shared}`, resultsIdOf(record, record)]
+    this.members.set(executionIdOf(record), { array, execution, copy, hasStarted: true })
+  }
+
   started(record: OfferRecord): void {
     const member = this.members.get(executionIdOf(record))
     if (member !== undefined) member.hasStarted = true

@@ -20,6 +20,7 @@ import {
   filesOf,
   type OfferRecord,
   type Outcome,
+  type ReattachState,
 } from '../../../task/index.ts'
 import { type FilesClient, type FilledWorkspace, staysInsideFolder } from '../process/index.ts'
 import {
@@ -244,14 +245,9 @@ export class WorkerFiles implements TaskFiles {
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { client } = this.init
-    const { workspace, owner, name, checkpoint } = present(record.work && filesOf(record.work), 'the folder')
-    // Only an admin can be a keeper, and name the copy of another machine.
-    const id = workspaceOf(
-      owner && this.init.isAdmin?.(record.submitter) ? owner : record.submitter,
-      workspace,
-    )
+    const { name, checkpoint } = present(record.work && filesOf(record.work), 'the folder')
+    const id = this.reserve(record)
     const results = resultsIdOf(record, record)
-    this.taking.set(results, id)
     const filled = await this.shared.enter(record, signal, async () => {
       const ended = [...this.unreleased].flatMap(([execution, origin]) =>
         origin === originOf(record) ? execution : [],
@@ -267,10 +263,39 @@ export class WorkerFiles implements TaskFiles {
       if (checkpoint !== undefined) await this.restore(record, checkpoint, report, signal)
       return { ...copy, notices: [...warnings, ...(copy.notices ?? [])] }
     })
-    const isOfGuest = this.init.isAdmin?.(record.submitter) === false
-    if (checkpoint !== undefined) this.watchCheckpoints(results, filled.folder, checkpoint, isOfGuest)
-    this.folders.set(executionIdOf(record), filled)
+    this.runIn(record, filled)
     return filled.notices ?? []
+  }
+
+  copyOf(record: OfferRecord): ReattachState['copy'] {
+    const copy = this.folders.get(executionIdOf(record))
+    return copy && { folder: copy.folder, git: copy.git }
+  }
+
+  resume(record: OfferRecord, copy: NonNullable<ReattachState['copy']>): void {
+    this.reserve(record)
+    this.shared.resume(record, { ...copy, files: 0, bytes: 0 })
+    this.runIn(record, copy)
+  }
+
+  /** Protects the task's workspace from eviction. @returns its id. */
+  private reserve(record: OfferRecord): string {
+    const { workspace, owner } = present(record.work && filesOf(record.work), 'the folder')
+    // Only an admin can be a keeper, and name the copy of another machine.
+    const id = workspaceOf(
+      owner && this.init.isAdmin?.(record.submitter) ? owner : record.submitter,
+      workspace,
+    )
+    this.taking.set(resultsIdOf(record, record), id)
+    return id
+  }
+
+  private runIn(record: OfferRecord, copy: NonNullable<ReattachState['copy']>): void {
+    const checkpoint = record.work && filesOf(record.work)?.checkpoint
+    const isOfGuest = this.init.isAdmin?.(record.submitter) === false
+    if (checkpoint !== undefined)
+      this.watchCheckpoints(resultsIdOf(record, record), copy.folder, checkpoint, isOfGuest)
+    this.folders.set(executionIdOf(record), copy)
   }
 }
 

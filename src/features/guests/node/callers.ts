@@ -35,6 +35,11 @@ export class GuestCallerDetector {
     })
   }
 
+  /** The command of a guest may have started under an earlier node. */
+  noticeSurvivors(): void {
+    if (!this.hasGuestRun && this.isGuestRunning()) this.guestStarts()
+  }
+
   stop(): void {
     this.stopWatching?.()
     this.stopWatching = undefined
@@ -47,6 +52,7 @@ export class GuestCallerDetector {
   }
 
   private async judge(socket: Socket): Promise<boolean> {
+    this.noticeSurvivors()
     if (!this.hasGuestRun) return false
     const isWatching = this.stopWatching !== undefined
     // Reads twice, because the kernel's socket table can skip a row while other sockets open and close.

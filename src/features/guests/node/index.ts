@@ -74,7 +74,8 @@ function start(host: Host, guests: Guests): void {
     guests.callers.stop()
   })
   tryIfNeeded()
-  void deleteFormerHomes(host)
+  guests.callers.noticeSurvivors()
+  if (node.worker.running === 0) void deleteFormerHomes(host)
 }
 
 /** Runs at startup, when no task uses the home folders. Tasks can leave read-only folders, which `rm` alone cannot empty. */
